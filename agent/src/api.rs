@@ -1,4 +1,5 @@
-//! The agent's requests to its cluster's API: readiness, its own Node, and what an upgrade reads.
+//! Requests from the agent to the Kubernetes API: readiness checks, its own Node, and the objects
+//! that an upgrade reads.
 
 mod https;
 mod kubeconfig;
@@ -21,16 +22,16 @@ use crate::report::{Ended, Failure, NodeObservation, Progress, Seen};
 pub(crate) use https::send;
 pub(crate) use kubeconfig::server_address;
 
-/// The kubeconfig of a control plane's administrator. It names the control plane endpoint.
+/// Path of the admin kubeconfig on a control-plane node. It points to the control plane endpoint.
 pub const ADMIN: &str = "/etc/kubernetes/admin.conf";
-/// The kubelet's kubeconfig, which every machine has.
+/// Path of the kubelet's kubeconfig, which exists on every node.
 pub const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
-/// The controller manager's kubeconfig. It names the local API server.
+/// Path of the controller manager's kubeconfig. It points to the local API server.
 pub const CONTROLLER_MANAGER: &str = "/etc/kubernetes/controller-manager.conf";
 
-/// The first and the longest pause when polling a Node that is not Ready.
+/// The initial and maximum backoff when polling a Node that is not Ready.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
-/// The most bytes of the API server's error message that are reported.
+/// The maximum reported length of an API server error message, in bytes.
 const MESSAGE_BYTES_MAX: usize = 500;
 
 /// One request to the API server.
@@ -73,7 +74,7 @@ impl Request {
 pub struct Response {
     /// The HTTP status code.
     pub status: u16,
-    /// The whole body.
+    /// The response body.
     pub body: Vec<u8>,
 }
 
@@ -95,12 +96,12 @@ pub(crate) async fn call(host: &dyn Host, kubeconfig: &str, request: &Request) -
     Err(Failure::untouched(cause, format!("{} {} returned {status}: {message}", request.method, request.path)))
 }
 
-/// Returns the elements of a JSON array; none for any other value.
+/// Returns the elements of a JSON array, or an empty slice for any other value.
 pub(crate) fn items(list: &Value) -> &[Value] {
     list.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Returns a JSON string; an empty one for any other value.
+/// Returns the content of a JSON string, or an empty string for any other value.
 pub(crate) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
@@ -133,10 +134,10 @@ pub(crate) async fn node_exists(host: &dyn Host, name: &str) -> Tristate {
     }
 }
 
-/// Reads this machine's Node.
+/// Reads the status of this machine's Node.
 ///
 /// # Errors
-/// As for [`call`].
+/// See [`call`].
 pub(crate) async fn observe_node(host: &dyn Host, name: &str) -> Result<NodeObservation, Failure> {
     let Some(node) = call(host, KUBELET, &Request::get_node(name)).await? else {
         return Ok(NodeObservation { message: format!("there is no Node {name} yet"), ..NodeObservation::default() });

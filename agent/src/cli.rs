@@ -1,4 +1,4 @@
-//! The command line. All decisions are in [`sources`]; the rest only prints.
+//! The `muster-agent` command line. Settings are resolved in [`sources`].
 
 mod commands;
 mod console;
@@ -20,16 +20,16 @@ use crate::error::Error;
 
 pub use sources::{SettingsError, Surroundings};
 
-/// Brings this machine into a Kubernetes cluster, as its fleet says.
+/// Join this machine to a Kubernetes cluster managed by Muster
 #[derive(Debug, Parser)]
 #[command(name = "muster-agent", version, propagate_version = true, after_help = EXIT_CODES)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
-    /// More words: -v for what kubeadm prints, -vv for everything.
+    /// Increase verbosity: -v shows kubeadm's output, -vv shows all debug logs
     #[arg(short, action = clap::ArgAction::Count, global = true)]
     verbose: u8,
-    /// How log lines look on standard error.
+    /// Format of the logs on standard error
     #[arg(long, value_enum, default_value = "text", global = true, env = "MUSTER_AGENT_LOG_FORMAT")]
     log_format: LogFormat,
 }
@@ -41,124 +41,128 @@ const EXIT_CODES: &str = "Exit codes: 0 done (for a join: recorded by the server
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum LogFormat {
-    /// For people.
+    /// Human-readable text
     Text,
-    /// One object per line.
+    /// One JSON object per line
     Json,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum OutputFormat {
-    /// For people.
+    /// Human-readable text
     Text,
-    /// For programs.
+    /// Machine-readable JSON
     Json,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Join, and stay attached for later duties.
+    /// Join the cluster, then stay connected to run maintenance jobs
     Run(Box<RunArgs>),
-    /// Print what this machine claims to be, and which values of its firmware were dropped as
-    /// placeholders.
+    /// Print this machine's facts, including ignored firmware placeholders
     Identify {
         #[command(flatten)]
         place: Folders,
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
-    /// Look this machine over for what kubeadm will need; change nothing.
+    /// Check that this machine meets kubeadm's requirements, without changing it
     Preflight {
         #[command(flatten)]
         place: Folders,
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
-    /// Show the current instruction and the kubeadm configuration with its secrets masked; change
-    /// nothing. A running agent of this machine loses its stream for a moment.
+    /// Show the pending steps and the kubeadm configuration, with secrets redacted
+    ///
+    /// Changes nothing. An agent that is running on this machine is briefly disconnected from its
+    /// server.
     Plan(Box<RunArgs>),
-    /// Make this agent a service of this machine, or of a system that an installer has written to
-    /// its disk.
+    /// Install the agent as a systemd service, on this machine or in a mounted image
     Install(InstallArgs),
-    /// Show on this terminal what this machine is, its key, and what it waits for.
+    /// Display this machine's identity, key fingerprint and join status
     Console {
         #[command(flatten)]
         place: Folders,
     },
-    /// Exit with 0 if this machine was told where its fleet is: by kernel command line, credential,
-    /// firmware or file. For units.
+    /// Exit with 0 if a server address is configured (for systemd units)
+    ///
+    /// Checks the kernel command line, systemd credentials, the firmware and the settings file.
     #[command(hide = true)]
     Configured {
         #[command(flatten)]
         place: Folders,
     },
-    /// Remove this machine's etcd member, run `kubeadm reset`, and delete the agent's keys and
-    /// journal.
+    /// Remove this machine's etcd member, run `kubeadm reset`, and delete agent state
+    ///
+    /// The agent's state consists of its keys and its journal.
     Reset {
         #[command(flatten)]
         place: Folders,
-        /// Do not ask.
+        /// Skip the confirmation prompt
         #[arg(long)]
         yes: bool,
-        /// Reset even if the etcd member cannot be removed, which can lose the cluster's quorum.
-        /// Moves etcd's data to /var/lib/muster-etcd-backup, and records the user in audit.log
-        /// there.
+        /// Reset even if the etcd member cannot be removed
+        ///
+        /// The cluster can lose its etcd quorum. Moves etcd's data to /var/lib/muster-etcd-backup,
+        /// and records the user in audit.log there.
         #[arg(long)]
         force: bool,
     },
-    /// Print a completion script.
+    /// Print a shell completion script
     Completion {
-        /// For which shell.
+        /// Shell to generate the script for
         shell: clap_complete::Shell,
     },
-    /// Print the version.
+    /// Print the version
     Version,
 }
 
-/// Folders of the agent on this machine.
+/// Directories that the agent uses on this machine.
 #[derive(Debug, Clone, Args)]
 struct Folders {
-    /// Keys and journal.
+    /// Directory for the agent's keys and journal
     #[arg(long, default_value = "/var/lib/muster-agent", env = "MUSTER_AGENT_STATE_DIR")]
     state_dir: PathBuf,
-    /// Where the machine's own root file system lies.
+    /// Mount point of the machine's root file system
     #[arg(long, default_value = "/", env = "MUSTER_AGENT_ROOT")]
     root: PathBuf,
-    /// Where the firmware's fields lie.
+    /// Directory with the SMBIOS (DMI) fields
     #[arg(long, default_value = "/sys/class/dmi/id", env = "MUSTER_AGENT_DMI_DIR")]
     dmi_dir: PathBuf,
 }
 
-/// Where the fleet is, and what to ask it for.
-// Environment, kernel command line, credentials and file are asked in `sources`, in that order,
-// after these flags.
+/// Server connection options, and the role, name and labels to request.
+// These flags take precedence. `sources` then checks the environment, the kernel command line,
+// systemd credentials and the settings file, in that order.
 #[derive(Debug, Clone, Default, Args)]
 struct ToldArgs {
-    /// Address of a server's enrolment listener; may be given several times, or with commas.
+    /// Address of a server's enrolment listener (repeatable, or comma-separated)
     #[arg(long, value_delimiter = ',')]
     server: Vec<String>,
-    /// SHA-256 of the fleet root's key, as `muster pin` prints it: sha256:<hex>.
+    /// SHA-256 pin of the fleet's root CA key, as printed by `muster pin`: sha256:<hex>
     #[arg(long)]
     ca_hash: Option<String>,
-    /// What to ask for: auto, worker or control-plane. The fleet decides.
+    /// Requested role: auto, worker or control-plane (the server decides)
     #[arg(long)]
     role: Option<String>,
-    /// Node name to ask for. The fleet decides.
+    /// Requested node name (the server decides)
     #[arg(long)]
     node: Option<String>,
-    /// For selectors: k=v,…
+    /// Labels that selectors can match: k=v,…
     #[arg(long)]
     labels: Option<String>,
-    /// Refuse to tunnel servers to this machine's etcd. Muster still monitors etcd, but can remove
-    /// members only if a server reaches etcd directly. Also MUSTER_AGENT_NO_ETCD_TUNNEL=true,
-    /// muster.no-etcd-tunnel=true on the kernel command line, or no_etcd_tunnel = true in
-    /// /etc/muster/agent.toml.
+    /// Refuse tunnels from servers to this machine's etcd
+    ///
+    /// Muster still monitors etcd, but can remove members only if a server reaches etcd directly.
+    /// Also MUSTER_AGENT_NO_ETCD_TUNNEL=true, muster.no-etcd-tunnel=true on the kernel command
+    /// line, or no_etcd_tunnel = true in /etc/muster/agent.toml.
     #[arg(long)]
     no_etcd_tunnel: bool,
-    /// File with the enrolment token; `-` is standard input.
+    /// File that contains the enrolment token, or `-` for standard input
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Not accepted: arguments are readable by everybody on the machine.
+    /// Always rejected, because every local user can read process arguments
     #[arg(long, hide = true, value_name = "TOKEN")]
     token: Option<String>,
 }
@@ -169,42 +173,45 @@ struct RunArgs {
     place: Folders,
     #[command(flatten)]
     told: ToldArgs,
-    /// End when the server has recorded that the node is Ready.
+    /// Exit once the server has recorded that the node is Ready
     #[arg(long)]
     once: bool,
-    /// End after this many seconds without any server. Default: never; with --once 600.
+    /// Exit after this many seconds without a server (default: never; 600 with --once)
     #[arg(long, value_name = "SECONDS")]
     give_up_after: Option<u64>,
-    /// The TPM by which this machine is known after a reboot: a device, a socket of swtpm, or
-    /// `none`. Default: /dev/tpmrm0, if the state directory is lost at a reboot.
+    /// TPM that holds the device key: a device, a swtpm socket, or `none`
+    ///
+    /// The device key identifies this machine after a reboot. Default: /dev/tpmrm0, if the state
+    /// directory does not survive a reboot.
     #[arg(long, value_name = "PATH")]
     tpm: Option<String>,
-    /// Everything for real except kubeadm itself.
+    /// Simulate kubeadm instead of running it
     #[arg(long)]
     rehearse: bool,
-    /// With --rehearse: be an invented machine of this name, so that several fit on one.
+    /// With --rehearse, use fake facts for this name, so that agents can share a host
     #[arg(long, requires = "rehearse", value_name = "NAME")]
     rehearse_as: Option<String>,
 }
 
-/// Into which system, and what its agent is told.
+/// The target system and the settings for the installed agent.
 #[derive(Debug, Clone, Args)]
 struct InstallArgs {
     #[command(flatten)]
     told: ToldArgs,
-    /// Root of the system, as an installer has mounted it.
+    /// Mount point of the target system's root file system
     #[arg(long, default_value = "/", value_name = "DIR")]
     root: PathBuf,
-    /// Folder for the program, on that system. Default: /usr/local/bin, or /opt/bin where that is
-    /// read-only or noexec.
+    /// Directory for the binary on the target system
+    ///
+    /// Default: /usr/local/bin, or /opt/bin if /usr/local/bin is read-only or noexec.
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<String>,
-    /// From an initramfs: into /run, which the system that it starts takes over.
+    /// Install from an initramfs into /run, which the booted system inherits
     #[arg(long, hide = true, conflicts_with = "root")]
     next_root: bool,
 }
 
-/// The whole program.
+/// Parses the command line, runs the command and returns the process exit code.
 pub fn main() -> ExitCode {
     let changed = muster_common::text::changed_argument(std::env::args_os());
     let cli = match Cli::try_parse() {
@@ -265,7 +272,7 @@ fn set_up_log(verbose: u8, format: LogFormat) {
     let log = tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_target(false)
-        // In a journal or a file, colour codes would only hinder searching.
+        // Colour codes would make a journal or log file harder to search.
         .with_ansi(std::io::stderr().is_terminal())
         // Otherwise it would report a closed standard error on standard error, and panic.
         .log_internal_errors(false)
@@ -277,12 +284,12 @@ fn set_up_log(verbose: u8, format: LogFormat) {
     });
 }
 
-/// Writes to standard output. A closed pipe is not an error: the reader may have seen enough.
+/// Writes to standard output. Ignores errors, because the reader may have closed the pipe.
 fn print(text: &str) {
     let _gone = std::io::stdout().write_all(text.as_bytes());
 }
 
-/// The last line says what happened and what to do.
+/// Prints a final message to standard error and returns `code` as the exit code.
 fn end(code: u8, sentence: &str) -> ExitCode {
     let _gone = writeln!(std::io::stderr(), "muster-agent: {sentence}");
     ExitCode::from(code)
@@ -297,12 +304,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn cli_definition_is_valid() {
         Cli::command().debug_assert();
     }
 
     #[test]
-    fn the_form_that_servers_print_is_accepted() {
+    fn join_command_printed_by_server_parses() {
         let line = "muster-agent run --server https://boot.prod:9443 --server 10.0.0.6:9443,10.0.0.7:9443 --ca-hash sha256:ab \
                     --token-file - --labels rack=r1 --once";
         let cli = Cli::try_parse_from(line.split_whitespace()).unwrap();

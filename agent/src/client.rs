@@ -1,5 +1,5 @@
-//! gRPC channels over rustls. The TLS connection is made here and handed to tonic, so that only
-//! `muster-trust` verifies the server, with the pin as the only trust anchor.
+//! gRPC channels over rustls. This module establishes the TLS connection and passes it to tonic, so
+//! that only `muster-trust` verifies the server, with the pin as the only trust anchor.
 
 pub mod kubelet_signer;
 pub(crate) mod upload;
@@ -29,21 +29,21 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 /// plus [`KEEP_ALIVE_LIMIT`].
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
-/// How long the answer to a ping may take.
+/// The timeout for the response to a keep-alive ping.
 const KEEP_ALIVE_LIMIT: Duration = Duration::from_secs(10);
 
-/// Why no channel could be opened.
+/// An error while opening a gRPC channel.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    /// TCP or TLS.
+    /// The TCP connection or TLS handshake failed.
     #[error("{address}: {source}")]
     Io {
         /// The server's address, `host:port`.
         address: String,
-        /// What went wrong at each of its addresses.
+        /// The error for each IP address that was tried.
         source: muster_dial::Error,
     },
-    /// HTTP/2.
+    /// The HTTP/2 handshake failed.
     #[error("{address}: {source}")]
     Http {
         /// The server's address, `host:port`.
@@ -54,8 +54,8 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// This machine's date, if the server belongs to the fleet but its certificate is not valid on
-    /// that date.
+    /// Returns this machine's current date if the connection failed only because the server's
+    /// certificate is not valid on that date.
     pub(crate) fn day_of_clock(&self) -> Option<String> {
         match self {
             Self::Io { source, .. } => VerifyError::find(source)?.day_of_clock(),
@@ -64,10 +64,10 @@ impl ConnectError {
     }
 }
 
-/// A channel to a Muster server.
+/// Opens a gRPC channel to a Muster server.
 ///
 /// # Errors
-/// [`ConnectError`].
+/// Returns a [`ConnectError`] if the TCP connection, TLS handshake or HTTP/2 handshake fails.
 pub async fn connect_server(url: &ServerUrl, config: Arc<ClientConfig>) -> Result<Channel, ConnectError> {
     // Boxed, because the future is large and many callers hold one.
     Box::pin(connect_and_identify(url, config)).await.map(|(channel, _)| channel)
@@ -76,7 +76,7 @@ pub async fn connect_server(url: &ServerUrl, config: Arc<ClientConfig>) -> Resul
 /// Connects to a Muster server and also returns the certificates that it presented.
 ///
 /// # Errors
-/// [`ConnectError`].
+/// See [`connect_server`].
 pub(crate) async fn connect_and_identify(
     url: &ServerUrl,
     config: Arc<ClientConfig>,
@@ -87,15 +87,15 @@ pub(crate) async fn connect_and_identify(
     let address = url.authority();
     let stream = dial(&address, name, config).await?;
     let shown = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-    // Or the server keeps a table of the headers that it has sent, for each of its agents.
+    // Disable the HPACK dynamic table, which the server would otherwise keep for every agent.
     Ok((channel(&address, stream, |endpoint| endpoint.http2_header_table_size(0)).await?, shown))
 }
 
-/// A channel to `address` (`host:port`), whose certificate is checked for `name` by `config`'s
-/// verifier.
+/// Opens a channel to `address` (`host:port`). The verifier in `config` checks the server's
+/// certificate against `name`.
 ///
 /// # Errors
-/// [`ConnectError`].
+/// Returns a [`ConnectError`] if the TCP connection, TLS handshake or HTTP/2 handshake fails.
 pub async fn connect(
     address: &str,
     name: ServerName<'static>,
@@ -110,10 +110,10 @@ pub async fn connect(
     channel(address, dial(address, name, config).await?, with_https_scheme).await
 }
 
-/// Builds the TLS configuration for etcd or an API server from PEM files.
+/// Builds the mutual TLS configuration for etcd or an API server from PEM data.
 ///
 /// # Errors
-/// If one of them is invalid. The text never quotes the key.
+/// Fails if the CA, certificate or key is invalid. The message never contains the key.
 pub(crate) fn mutual_tls(ca: &[u8], certificate: &[u8], key: &[u8]) -> Result<ClientConfig, String> {
     let mut roots = RootCertStore::empty();
     if roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca).flatten()).0 == 0 {
@@ -142,7 +142,7 @@ async fn channel(
     adjust: fn(Endpoint) -> Endpoint,
 ) -> Result<Channel, ConnectError> {
     let http = |source| ConnectError::Http { address: address.to_owned(), source };
-    // "http": tonic must not try TLS a second time.
+    // Use the "http" scheme so that tonic does not add a second TLS layer.
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .map_err(http)?
         .http2_keep_alive_interval(KEEP_ALIVE)
@@ -160,8 +160,8 @@ async fn dial(
     dialled.map_err(|source| ConnectError::Io { address: address.to_owned(), source })
 }
 
-/// The server that answered last under this name was of no use: the next connection prefers another
-/// address of the name.
+/// Deprioritises the IP address last used for `url`, so that the next connection prefers another
+/// address of the same host name.
 pub(crate) fn pass_over(url: &ServerUrl) {
     muster_dial::pass_over(&url.authority());
 }
@@ -179,9 +179,9 @@ mod field {
         connect_server(&address.to_string().parse().unwrap(), Arc::new(config)).await.unwrap_err().to_string()
     }
 
-    /// Where large packets are dropped, the connection is made and the certificate never arrives.
+    /// If large packets are dropped, TCP connects but the server's certificate never arrives.
     #[tokio::test]
-    async fn the_agent_tells_nobody_answers_from_connected_but_the_handshake_stands_still_and_names_the_mtu() {
+    async fn stalled_handshake_error_hints_at_mtu_unlike_connect_timeout() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = async {
             let (mut stream, _) = listener.accept().await.unwrap();

@@ -1,4 +1,4 @@
-//! How an agent ends, and what its exit code says.
+//! The agent's outcomes, errors and exit codes.
 
 use std::time::Duration;
 
@@ -9,59 +9,59 @@ use crate::identity::KeyError;
 use crate::journal::JournalError;
 use crate::state_lock::StateLockError;
 
-/// How an agent ends without an error.
+/// The reason for a successful exit of the agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// The server has recorded that the node is Ready.
     Ready {
-        /// Its name.
+        /// The node's name.
         node_name: String,
     },
     /// The agent was asked to stop.
     Stopped,
 }
 
-/// Why an agent failed.
+/// A fatal agent error.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Keys or certificate.
+    /// The keys or certificate could not be read or written.
     #[error(transparent)]
     Keys(#[from] KeyError),
-    /// The journal.
+    /// The journal could not be read or written.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// Another agent uses the state directory.
+    /// The state directory could not be locked, usually because another agent is using it.
     #[error(transparent)]
     State(#[from] StateLockError),
-    /// TLS could not be set up from what is stored.
+    /// TLS could not be configured from the stored identity.
     #[error("the stored identity cannot be used: {0}; remove the state directory to enrol anew")]
     Identity(String),
-    /// No server answered for so long.
+    /// No server was reachable before the timeout.
     #[error("no server answered for {} s, the last said: {last}; check --server, the network and the fleet's state", after.as_secs())]
     Unreachable {
-        /// For how long.
+        /// The time spent trying to reach a server.
         after: Duration,
-        /// The last error.
+        /// The last connection error.
         last: String,
     },
-    /// The fleet refused this machine.
+    /// The fleet rejected this machine.
     #[error("the fleet refused this machine ({reason}): {message}")]
     Refused {
-        /// The reason, one of a fixed set of words.
+        /// The machine-readable reason code.
         reason: String,
-        /// The server's sentence: why, and what an operator can do.
+        /// The server's explanation, including how to fix the problem.
         message: String,
     },
-    /// The join failed and nothing more will be tried.
+    /// The join failed and will not be retried.
     #[error("the join failed: {message}")]
     Failed {
-        /// Why, and what to do.
+        /// The cause of the failure and how to fix it.
         message: String,
     },
 }
 
 impl Error {
-    /// The process's exit code, of the list that all of Muster's programs share.
+    /// Returns the process exit code. All Muster binaries use the same set of codes.
     pub const fn exit_code(&self) -> u8 {
         match self {
             Error::Keys(_) | Error::Journal(_) | Error::State(_) | Error::Identity(_) | Error::Failed { .. } => 1,
@@ -71,47 +71,48 @@ impl Error {
     }
 }
 
-/// The gRPC metadata key for the reason of a refusal, one of a fixed set of words.
+/// The gRPC metadata key for the reason code of a rejection.
 const REASON: &str = "muster-reason";
 
-/// For a connection that falls silent after its handshake.
+/// The error message for a connection that stops responding after the handshake.
 const STALLED: &str = "connected, but nothing comes: the server hangs or has lost power, or large packets are dropped on \
                        the way (compare the MTU at both ends)";
 
-/// Why an attempt to reach a server failed.
+/// An error on the connection to a server.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LinkError {
-    /// No connection.
+    /// The connection could not be established.
     #[error(transparent)]
     Connect(#[from] ConnectError),
-    /// The server answered with an error, or the connection broke.
+    /// The server returned an error, or the connection broke.
     #[error("{}", in_words(.0))]
     Status(#[from] tonic::Status),
-    /// The server ended the conversation.
+    /// The server closed the stream.
     #[error("the server closed the stream")]
     Closed,
-    /// The connection stands, and no answer comes.
+    /// The connection is open, but the server does not respond.
     #[error("{STALLED}")]
     Stalled,
-    /// The fleet refuses this machine for now.
+    /// The fleet currently rejects this machine.
     #[error("the fleet refuses this machine ({reason}): {message}")]
     Refused {
-        /// The reason, one of a fixed set of words.
+        /// The machine-readable reason code.
         reason: String,
-        /// The server's sentence: why, and what an operator can do.
+        /// The server's explanation, including how to fix the problem.
         message: String,
-        /// The refusal is temporary and has nothing to do with this machine.
+        /// Whether the rejection is transient and unrelated to this machine.
         passes: bool,
     },
-    /// The fleet does not know this machine as the node that it was.
+    /// The fleet no longer recognises this machine under its stored node ID.
     #[error("the fleet does not know this machine as that node any more")]
     NotThisNode,
-    /// The server does not keep to the protocol.
+    /// The server violated the protocol.
     #[error("the server does not keep to the protocol: {0}")]
     Protocol(String),
 }
 
-/// The text of a status. A refusal with a reason has a complete sentence, so it needs no code.
+/// Formats a gRPC status. Omits the code if the status has a reason, because its message is then
+/// self-contained.
 fn in_words(status: &tonic::Status) -> String {
     match status.metadata().get(REASON) {
         Some(_) => status.message().to_owned(),
@@ -122,7 +123,7 @@ fn in_words(status: &tonic::Status) -> String {
 }
 
 impl LinkError {
-    /// Whether a server was reached, but one end did not accept the other's certificate.
+    /// Checks whether a server was reached, but either side rejected the other's certificate.
     pub(crate) fn is_rejection(&self) -> bool {
         let said = |code| matches!(code, tonic::Code::Unauthenticated | tonic::Code::PermissionDenied);
         match self {
@@ -136,16 +137,18 @@ impl LinkError {
         }
     }
 
-    /// Whether the server refused with this reason.
+    /// Checks whether the server rejected the request with this reason code.
     pub(crate) fn is_for(&self, reason: &str) -> bool {
         let LinkError::Status(status) = self else { return false };
         status.metadata().get(REASON).is_some_and(|word| word.as_bytes() == reason.as_bytes())
     }
 }
 
-/// Whether TLS failed because of a certificate. In TLS 1.3 the client finishes its handshake before
-/// the server checks the client certificate, so the refusal may come with any later read. It is
-/// then somewhere in the chain of causes, and HTTP/2 keeps only its text.
+/// Checks whether TLS failed because of a certificate.
+///
+/// In TLS 1.3 the client finishes its handshake before the server checks the client certificate, so
+/// the rejection may surface on any later read. It is then somewhere in the error's source chain,
+/// and the HTTP/2 layer preserves only its text.
 fn is_refused_tls(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {
@@ -166,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_with_a_reason_is_said_in_the_fleets_words_alone() {
+    fn status_with_reason_is_displayed_without_grpc_code() {
         let mut status = tonic::Status::permission_denied("the node is locked: new disk");
         assert!(LinkError::from(status.clone()).to_string().starts_with("The caller does not have permission"));
         status.metadata_mut().insert(REASON, "Locked".parse().unwrap());

@@ -26,26 +26,28 @@ const CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 const CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.crt";
 const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
-/// A local etcd answers in milliseconds, unless it is holding an election.
+/// The request timeout. A local etcd responds within milliseconds, except during an election.
 const LIMIT: Duration = Duration::from_secs(5);
-/// The timeout of a member's status. With [`LIMIT`] for the list, a report takes under 8 seconds.
+/// The timeout for a member's status request. Together with [`LIMIT`] for the member list, it keeps
+/// a report under 8 seconds.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
-/// Why etcd could not be queried.
+/// An error while querying etcd.
 #[derive(Debug, thiserror::Error)]
 pub enum EtcdError {
-    /// Its certificates are missing: this machine is not a control plane with a local etcd.
+    /// An etcd certificate or key cannot be read, usually because this machine is not a
+    /// control-plane node with a local etcd.
     #[error("cannot read {path}: {source}")]
     Files {
-        /// The certificate or key file of etcd.
+        /// The path of the certificate or key file.
         path: &'static str,
-        /// The system's error.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// They are there and unusable.
+    /// The etcd certificates exist but are invalid.
     #[error("the etcd certificates of this machine cannot be used: {0}")]
     Certificates(String),
-    /// It does not answer.
+    /// The local etcd member does not respond.
     #[error("the etcd of this machine does not answer: {0}")]
     Unreachable(String),
     /// A request to another member failed or timed out.
@@ -53,10 +55,10 @@ pub enum EtcdError {
     Request(String),
 }
 
-/// The members as the etcd of `host` lists them.
+/// Lists the etcd members through the local etcd of `host`.
 ///
 /// # Errors
-/// [`EtcdError`].
+/// Returns an [`EtcdError`] if the client certificates are unusable or etcd does not respond.
 pub async fn list_members(host: &dyn Host, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
     ask_for_members(host, linearizable).await.map(members)
 }
@@ -107,10 +109,11 @@ async fn ask_for_members(host: &dyn Host, linearizable: bool) -> Result<MemberLi
     request(&etcd_address(host), Arc::new(tls(host)?), list).await.map_err(EtcdError::Unreachable)
 }
 
-/// The names of the other voters that can't answer for a quorum, each asked itself.
+/// Returns the names of the other voting members that cannot serve a linearizable read. Each member
+/// is queried directly.
 ///
 /// # Errors
-/// [`EtcdError`].
+/// Fails if the client certificates are unusable, or the local member is down or has no quorum.
 pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
     let own = ask_for_members(host, true).await.map_err(|error| match error {
         EtcdError::Unreachable(_) => EtcdError::Unreachable("it does not run, or has no quorum".to_owned()),
@@ -130,7 +133,8 @@ pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdE
 /// Implements [`Host::etcd_report`].
 pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
     let config = Arc::new(tls(host)?);
-    // Both at once, because without a quorum the linearizable read only ends at its timeout.
+    // Run both reads concurrently: without a quorum, the linearizable read blocks until its
+    // timeout.
     let (linearizable, local) = tokio::join!(ask_for_members(host, true), ask_for_members(host, false));
     let (has_quorum, local_address) = (linearizable.is_ok(), etcd_address(host));
     let list = linearizable.or(local)?;
@@ -157,10 +161,11 @@ async fn member_report(member: Member, address: Option<String>, config: Arc<Clie
     member.into_report(status.as_ref().map(tonic::Response::get_ref))
 }
 
-/// Writes a snapshot of the etcd of `host` into `file`, unless it has more than `bytes_max`.
+/// Streams a snapshot of the local etcd of `host` into `file`.
 ///
 /// # Errors
-/// A sentence.
+/// Returns a message if etcd fails, the snapshot exceeds `bytes_max`, or the file cannot be
+/// written.
 pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_max: u64) -> Result<(), String> {
     let config = Arc::new(tls(host).map_err(|error| error.to_string())?);
     let channel = connect(&etcd_address(host), config).await?;

@@ -1,4 +1,4 @@
-//! Runs the steps: with stock kubeadm on a machine, or as a rehearsal.
+//! Runs jobs, either with stock kubeadm or in simulation.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,53 +18,53 @@ use crate::preflight::{ControlPlane, KUBELET_DOWN, Preflight, Requirements, Stan
 use crate::rehearsal::Rehearsal;
 use crate::report::{Ended, Progress};
 
-/// The capacity of the queue to the session. When it is full, output lines are dropped, but results
-/// never are.
+/// The capacity of the event queue from jobs to the session. When the queue is full, output lines
+/// are dropped, but results never are.
 pub const NEWS_WAITING: usize = 1024;
 
-/// One call, with all that it needs.
+/// A job to execute, with all its inputs.
 #[derive(Debug)]
 pub struct Job {
-    /// Its name.
+    /// The attempt and step that identify the job.
     pub key: Key,
-    /// The work of the step.
+    /// The kind of job.
     pub kind: JobKind,
-    /// Whether it is run from the start, resumed, or abandoned.
+    /// Whether the job is run from the start, resumed, or abandoned.
     pub mode: Mode,
-    /// Frozen name of the node.
+    /// The node's name, which is fixed once assigned.
     pub node_name: String,
-    /// The cluster's version of Kubernetes, which a rehearsed machine claims to run.
+    /// The cluster's Kubernetes version. A simulated machine reports it as its own.
     pub kubernetes_version: String,
     /// The decrypted payload.
     pub payload: Payload,
-    /// What the kind needs that is no secret, such as an operator's argument; may be empty.
+    /// A non-secret argument whose meaning depends on the job kind. May be empty.
     pub argument: String,
     /// The path of this attempt's kubeadm configuration, if an earlier step wrote it.
     pub config_path: Option<String>,
-    /// From the step; `None`: the default of the kind.
+    /// The job's timeout, or `None` for the default of its kind.
     pub limit: Option<Duration>,
-    /// The agent's own directory.
+    /// The agent's state directory.
     pub state_dir: PathBuf,
-    /// Ends the call early.
+    /// The token that cancels the job.
     pub stop: CancellationToken,
 }
 
-/// What a call reports while it runs and when it has ended.
+/// An event that a job sends to the session.
 #[derive(Debug)]
 pub enum News {
-    /// The call reached another phase, this many milliseconds after it began.
+    /// The job made progress. The number is the elapsed time in milliseconds.
     Progress(Key, Progress, u64),
-    /// It printed a line, scrubbed.
+    /// The job printed a line. Secrets are already redacted.
     Line(Key, String),
-    /// The call ended, this many milliseconds after it began.
+    /// The job finished. The number is the elapsed time in milliseconds.
     Ended(Key, Ended, u64),
-    /// An interrupted call was probed.
+    /// The probe of an interrupted job finished.
     Probed(Evidence),
     /// A job has run the preflight checks.
     Inspected(Box<Preflight>),
 }
 
-/// The channel on which a call reports.
+/// The channel on which a job reports its progress, output and result.
 #[derive(Debug, Clone)]
 pub struct Feed {
     key: Key,
@@ -75,28 +75,28 @@ pub struct Feed {
 }
 
 impl Feed {
-    /// For the call `key`, which begins now.
+    /// Creates the feed for the job `key` and starts its elapsed-time clock.
     pub fn new(key: Key, news: mpsc::Sender<News>) -> Self {
         Self { key, began: Instant::now(), news, upload: None, signer: None }
     }
 
-    /// The same, for a call that sends a snapshot.
+    /// Adds the server connection for a job that uploads an etcd snapshot.
     pub(crate) fn with_upload(self, upload: Option<Upload>) -> Self {
         Self { upload: upload.map(Arc::new), ..self }
     }
 
-    /// Adds the signer for a call that needs the kubelet's client certificate.
+    /// Adds the signer for a job that needs the kubelet's client certificate.
     #[must_use]
     pub fn with_signer(self, signer: Option<Arc<dyn KubeletSigner>>) -> Self {
         Self { signer, ..self }
     }
 
-    /// Returns the signer, if a server was connected when the call began.
+    /// Returns the signer, if a server was connected when the job started.
     pub(crate) fn signer(&self) -> Option<&dyn KubeletSigner> {
         self.signer.as_deref()
     }
 
-    /// The way to a server for a snapshot, if there was one when the call began.
+    /// Returns the connection for snapshot uploads, if a server was connected when the job started.
     pub(crate) fn upload(&self) -> Option<&Upload> {
         self.upload.as_deref()
     }
@@ -106,20 +106,21 @@ impl Feed {
         drop(self.news.try_send(News::Progress(self.key.clone(), progress, self.elapsed_ms())));
     }
 
-    /// Reports a scrubbed line, or drops it if the queue is full.
+    /// Reports an output line, or drops it if the queue is full. The caller must have redacted
+    /// secrets.
     pub fn line(&self, line: String) {
         drop(self.news.try_send(News::Line(self.key.clone(), line)));
     }
 
-    /// Hands a fresh preflight report on, so that the server has it before the end of the call.
+    /// Sends a new preflight report, so that the server receives it before the job's result.
     pub async fn inspected(&self, report: Preflight) {
         drop(self.news.send(News::Inspected(Box::new(report))).await);
     }
 
-    /// Reports the result.
+    /// Reports the job's result.
     pub async fn ended(self, ended: Ended) {
         let elapsed_ms = self.elapsed_ms();
-        // The receiver is gone if the agent has ended. The journal then shows the call as
+        // The receiver is gone if the agent has exited. The journal then shows the job as
         // unfinished.
         drop(self.news.send(News::Ended(self.key, ended, elapsed_ms)).await);
     }
@@ -129,34 +130,35 @@ impl Feed {
     }
 }
 
-/// Does the steps.
+/// The backend that runs jobs.
 #[derive(Clone)]
 pub enum Executor {
-    /// With the machine's own kubeadm.
+    /// Runs the machine's own kubeadm.
     Kubeadm(Kubeadm),
-    /// With all the same steps and reports, and no kubeadm.
+    /// Simulates kubeadm, with the same steps and reports.
     Rehearsal(Rehearsal),
 }
 
 impl Executor {
-    /// Stock kubeadm on `host`.
+    /// Creates an executor that runs stock kubeadm on `host`.
     pub fn kubeadm(host: SharedHost) -> Self {
         Self::Kubeadm(Kubeadm::new(host))
     }
 
-    /// Whether results are rehearsed.
+    /// Returns whether jobs are simulated.
     pub const fn is_rehearsal(&self) -> bool {
         matches!(self, Self::Rehearsal(_))
     }
 
-    /// Sets what the preflight checks go by. `None`: the server has not said it yet.
+    /// Sets the requirements for the preflight checks. `None` means that the server has not sent
+    /// them yet.
     pub fn require(&self, requirements: Option<Requirements>) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.require(requirements);
         }
     }
 
-    /// Runs the preflight checks. `kubernetes_version` is the cluster's, once it is known.
+    /// Runs the preflight checks. `kubernetes_version` is the cluster's version, if known.
     pub async fn preflight(&self, standing: Standing, kubernetes_version: Option<&str>) -> Preflight {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.preflight(standing).await,
@@ -164,15 +166,15 @@ impl Executor {
         }
     }
 
-    /// Called when the machine becomes a different node. A rehearsed machine is cleaned here. A
-    /// real one must be cleaned by an operator, and its preflight report says so.
+    /// Prepares the machine to join under a different node ID. This cleans a simulated machine. An
+    /// administrator must clean a real one, as its preflight report explains.
     pub fn be_another_node(&self, state_dir: &std::path::Path) {
         if let Self::Rehearsal(rehearsal) = self {
             rehearsal.be_clean(state_dir);
         }
     }
 
-    /// Whether a machine that has joined is still a member, judging by its files.
+    /// Checks from local files whether a joined machine is still a cluster member.
     pub fn is_member(&self) -> bool {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.is_member(),
@@ -180,7 +182,7 @@ impl Executor {
         }
     }
 
-    /// Whether the kubelet of a machine that has joined does not run. Cheap enough for every few
+    /// Checks whether the kubelet of a joined machine is down. Cheap enough to call every few
     /// seconds.
     pub async fn lacks_kubelet(&self) -> bool {
         match self {
@@ -189,8 +191,8 @@ impl Executor {
         }
     }
 
-    /// Looks at the control plane of a machine that has joined; empty on a worker. Cheap enough for
-    /// every few seconds.
+    /// Returns the control plane's certificate expiry dates and stopped Pods; both are empty on a
+    /// worker. Cheap enough to call every few seconds.
     pub fn control_plane(&self) -> ControlPlane {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.control_plane(),
@@ -206,8 +208,8 @@ impl Executor {
         }
     }
 
-    /// A number that changes when something is written that the preflight report tells of. Cheap
-    /// enough for every few seconds. 0: there is nothing to look at.
+    /// Returns a hash that changes when a file covered by the preflight report is modified, or 0 if
+    /// there are no such files. Cheap enough to call every few seconds.
     pub fn stamp(&self) -> u64 {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.stamp(),
@@ -215,14 +217,14 @@ impl Executor {
         }
     }
 
-    /// Notes what kubeadm would drop from the machine's files without leaving a copy.
+    /// Records the CA data that kubeadm would remove from the machine's files without a backup.
     pub fn note_files(&self) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.note_authorities();
         }
     }
 
-    /// Whether root runs a kubeadm on the machine, outside of containers.
+    /// Checks whether a kubeadm process is running as root on the host, outside containers.
     pub fn is_kubeadm_at_work(&self) -> bool {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.is_at_work())
     }
@@ -232,15 +234,15 @@ impl Executor {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.has_critical_child())
     }
 
-    /// Ends the processes that an earlier run left behind, and repairs what a power cut left half
-    /// written.
+    /// Terminates processes left by an earlier run of the agent, and repairs files left incomplete
+    /// by a power loss.
     pub async fn take_over(&self) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.take_over().await;
         }
     }
 
-    /// Gathers evidence about an interrupted call.
+    /// Inspects the machine to determine how far an interrupted job got.
     pub async fn evidence(&self, key: &Key, kind: JobKind, node_name: &str, state_dir: &std::path::Path) -> Evidence {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.evidence(node_name).await,
@@ -248,7 +250,7 @@ impl Executor {
         }
     }
 
-    /// Makes a call.
+    /// Runs a job to completion, reporting its progress to `feed`.
     pub async fn execute(&self, job: Job, feed: &Feed) -> Ended {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.execute(job, feed).await,
@@ -256,7 +258,7 @@ impl Executor {
         }
     }
 
-    /// Removes files with credentials.
+    /// Deletes the temporary credential files at `paths`.
     pub fn sweep(&self, paths: &[String]) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.sweep(paths);

@@ -1,5 +1,5 @@
-//! What this machine claims about itself. Claims select a record on the server; they never grant
-//! anything.
+//! Collects this machine's facts: hardware identifiers, addresses and host name. Facts are
+//! unverified. The server uses them to select a record, never to grant access.
 
 mod cmdline;
 mod network;
@@ -14,18 +14,18 @@ pub use cmdline::KernelArguments;
 pub use muster_cluster::facts::{Dropped, Facts};
 pub(crate) use network::source_towards;
 
-/// Where the facts are read.
+/// The paths from which facts are read.
 #[derive(Debug, Clone)]
 pub struct Sources {
-    /// `/sys/class/dmi/id`, or a test lab's replacement.
+    /// The SMBIOS directory, normally `/sys/class/dmi/id`.
     pub dmi: PathBuf,
-    /// `/sys/firmware/devicetree/base`.
+    /// The device tree directory, normally `/sys/firmware/devicetree/base`.
     pub device_tree: PathBuf,
-    /// `/etc/machine-id`.
+    /// The machine ID file, normally `/etc/machine-id`.
     pub machine_id: PathBuf,
-    /// `/sys/class/net`.
+    /// The network interface directory, normally `/sys/class/net`.
     pub net: PathBuf,
-    /// `/proc`.
+    /// The procfs mount point, normally `/proc`.
     pub proc: PathBuf,
 }
 
@@ -36,7 +36,7 @@ impl Default for Sources {
 }
 
 impl Sources {
-    /// Those of this machine, with the system that is installed under `root`.
+    /// Returns the standard paths for a system installed under `root`, with SMBIOS fields in `dmi`.
     pub fn of(root: &Path, dmi: &Path) -> Self {
         Self {
             dmi: dmi.to_owned(),
@@ -48,7 +48,7 @@ impl Sources {
     }
 }
 
-/// Reads the machine. Nothing is an error: a fact that cannot be read is absent.
+/// Reads the machine's facts. Never fails: a fact that cannot be read is left empty.
 pub fn read(sources: &Sources) -> Facts {
     let boot_mac = KernelArguments::read(&sources.proc).boot_mac().unwrap_or_default();
     Facts {
@@ -62,15 +62,14 @@ pub fn read(sources: &Sources) -> Facts {
     }
 }
 
-/// Facts of a machine that does not exist, the same for the same name: for rehearsals of many
-/// nodes on one machine.
+/// Generates deterministic fake facts from `name`, for simulating many nodes on one host.
 pub fn invented(name: &str) -> Facts {
     let digest = Sha256::digest(name.as_bytes());
     let hex = hex::encode(digest);
-    // Locally administered and unicast, so that it can be no real machine's.
+    // A locally administered unicast address, so that it cannot collide with real hardware.
     let mac = format!("02:{}:{}:{}:{}:{}", &hex[0..2], &hex[2..4], &hex[4..6], &hex[6..8], &hex[8..10]);
-    // From RFC 2544's benchmarking range. 17 bits are enough to tell rehearsed machines apart by
-    // eye, but uniqueness is not guaranteed.
+    // From the RFC 2544 benchmarking range. 17 bits are enough to distinguish simulated machines in
+    // output, but uniqueness is not guaranteed.
     let address = format!("198.{}.{}.{}", 18 + (digest[10] & 1), digest[11], 1 + digest[12] % 254);
     Facts {
         uuid: format!("{}-{}-4{}-8{}-{}", &hex[0..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]),
@@ -91,7 +90,8 @@ fn hostname(sources: &Sources) -> String {
     text.trim().to_owned()
 }
 
-/// Empty until systemd has made one: the file is then missing, empty, or says `uninitialized`.
+/// Reads the machine ID. Returns an empty string if systemd has not generated one yet, in which
+/// case the file is missing, empty or contains `uninitialized`.
 fn machine_id(sources: &Sources) -> String {
     let id = std::fs::read_to_string(&sources.machine_id).unwrap_or_default().trim().to_lowercase();
     if id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit()) { id } else { String::new() }
@@ -106,21 +106,21 @@ mod field {
     use super::*;
 
     #[test]
-    fn the_agent_tells_serial_and_product_of_the_device_tree_so_that_a_match_by_serial_works() {
+    fn serial_and_product_fall_back_to_device_tree() {
         let (tree, dmi) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         fs::write(tree.path().join("serial-number"), "10000000deadbeef\0").unwrap();
         fs::write(tree.path().join("model"), "Raspberry Pi 4 Model B\0").unwrap();
         let told = || read(&Sources { device_tree: tree.path().into(), ..Sources::of(tree.path(), dmi.path()) });
         assert_eq!(told().product, "Raspberry Pi 4 Model B");
         assert!(told().fit(&Selector::of_terms(&["serial=10000000deadbeef"]).unwrap()));
-        // U-Boot makes SMBIOS tables, also where it knows nothing.
+        // U-Boot generates SMBIOS tables even when it has only placeholder values.
         fs::write(dmi.path().join("product_name"), "Unknown Product\n").unwrap();
         fs::write(dmi.path().join("product_serial"), "SN1\n").unwrap();
         assert_eq!((told().product.as_str(), told().serial.as_str()), ("Raspberry Pi 4 Model B", "SN1"));
     }
 
     #[test]
-    fn the_agent_tells_its_machine_id() {
+    fn machine_id_is_reported_only_when_initialised() {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir(root.path().join("etc")).unwrap();
         let id = "1c4ad3775740aaaabbbbcccc0000ffff";
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_without_firmware_tables_still_has_facts() {
+    fn facts_are_read_without_firmware_tables() {
         let dir = tempfile::tempdir().unwrap();
         let sources = Sources { device_tree: dir.path().into(), ..Sources::of(dir.path(), dir.path()) };
         let facts = read(&sources);
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn invented_machines_are_the_same_for_a_name_and_differ_between_names() {
+    fn fake_facts_are_deterministic_and_differ_by_name() {
         assert_eq!(invented("a"), invented("a"));
         let (a, b) = (invented("a"), invented("b"));
         assert_ne!(a.uuid, b.uuid);

@@ -1,5 +1,4 @@
-//! The machine, as far as the agent touches it: files, programs, sockets, clock, and the etcd on
-//! it.
+//! The agent's interface to the machine: files, processes, sockets, the clock and the local etcd.
 
 mod disk;
 mod machine;
@@ -28,29 +27,30 @@ pub(crate) use disk::volume;
 pub use machine::Machine;
 pub use proxy::Proxy;
 
-/// How many of a program's last output lines are kept. Errors come at the end.
+/// The maximum number of output lines kept for a process. The last lines are kept, because they
+/// contain the errors.
 pub const LINES_MAX: usize = 4_000;
 
-/// Bytes kept of a line; kubeadm's longest are lists of SANs.
+/// The maximum length of an output line, in bytes. kubeadm's longest lines are lists of SANs.
 pub const LINE_BYTES_MAX: usize = 8 * 1024;
 
-/// One run of a program.
+/// A command to run on the machine.
 pub struct Call {
-    /// Its name, looked up on the machine.
+    /// The executable's name, looked up in the machine's search path.
     pub program: &'static str,
-    /// No secret is ever among them.
+    /// The command-line arguments. They must never contain secrets.
     pub arguments: Vec<String>,
-    /// Standard input of the program; `None` for an empty one.
+    /// The data for standard input, or `None` for empty input.
     pub stdin: Option<Zeroizing<Vec<u8>>>,
-    /// After this time it is killed, with all its child processes.
+    /// The timeout after which the process and all its children are killed.
     pub limit: Duration,
-    /// Ends it early, when the agent itself must end.
+    /// The token that terminates the process early, for example on agent shutdown.
     pub stop: CancellationToken,
 }
 
 impl Call {
     /// Returns whether this runs kubeadm or a package manager, directly or through `env`. Killing
-    /// one leaves the machine half changed.
+    /// either leaves the machine partially modified.
     fn is_critical(&self) -> bool {
         let behind_env = self.arguments.iter().find(|word| self.program == "env" && !word.contains('='));
         let name = behind_env.map_or(self.program, String::as_str).rsplit('/').next();
@@ -58,133 +58,139 @@ impl Call {
     }
 }
 
-/// How a program ended.
+/// The way in which a process terminated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
-    /// By itself, with this code; `None` if a signal ended it.
+    /// The process exited with this code, or was killed by a signal (`None`).
     Code(Option<i32>),
-    /// It reached its time limit.
+    /// The process was killed after its timeout.
     TimedOut,
-    /// By [`Call::stop`], or it was interrupted while the agent was stopping.
+    /// The process was cancelled through [`Call::stop`], or interrupted while the agent was
+    /// stopping.
     Stopped,
 }
 
-/// The result of a program.
+/// The exit status and output of a finished process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Output {
-    /// The exit code or signal.
+    /// The exit status.
     pub exit: Exit,
-    /// Standard output alone, whole lines, for what is parsed.
+    /// The lines of standard output only, for parsing.
     pub stdout: Vec<String>,
-    /// Both streams, in the order in which they came.
+    /// The lines of standard output and standard error, in order of arrival.
     pub lines: Vec<String>,
 }
 
 impl Output {
-    /// Whether it ended by itself with code 0.
+    /// Returns whether the process exited with code 0.
     pub const fn succeeded(&self) -> bool {
         matches!(self.exit, Exit::Code(Some(0)))
     }
 }
 
-/// Something in a folder.
+/// A directory entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name, without the folder.
+    /// The file name, without the directory.
     pub name: String,
-    /// File, folder or mount point.
+    /// The type of the entry.
     pub kind: EntryKind,
 }
 
-/// What an [`Entry`] is. Sockets, pipes and devices are not listed.
+/// The type of an [`Entry`]. Sockets, pipes and devices are not listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EntryKind {
     /// A regular file, or a symlink to anything.
     File,
-    /// A folder.
+    /// A directory.
     Folder,
-    /// A folder on another file system.
+    /// A directory on a different file system than its parent.
     MountPoint,
 }
 
-/// The end of a log file.
+/// The last lines of a log file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tail {
-    /// Whole lines, of at most 64 KiB together.
+    /// Complete lines, at most 64 KiB in total.
     pub lines: Vec<String>,
-    /// When it was last written, milliseconds since the Unix epoch.
+    /// The file's modification time, in milliseconds since the Unix epoch.
     pub written_ms: u64,
 }
 
-/// The state of a file system.
+/// The mount options and free space of a file system.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Volume {
-    /// Nothing can be written.
+    /// Whether the file system is mounted read-only.
     pub read_only: bool,
-    /// No program on it can be run.
+    /// Whether the file system is mounted with `noexec`.
     pub no_exec: bool,
-    /// Percent of its space that is free, rounded down. Blocks reserved for root are not free.
-    /// `None` if the file system reports no size.
+    /// The percentage of free space, rounded down and excluding blocks reserved for root. `None` if
+    /// the file system reports no size.
     pub free_space_percent: Option<u64>,
-    /// The same for its inodes.
+    /// The percentage of free inodes, rounded down. `None` if the file system reports no inode
+    /// count.
     pub free_inodes_percent: Option<u64>,
-    /// Its free and its total bytes. `None` if it reports no size.
+    /// The free and total size in bytes. `None` if the file system reports no size.
     pub free_and_total_bytes: Option<(u64, u64)>,
 }
 
-/// What a container runtime has under an image's name.
+/// The availability of an image in the container runtime.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ImageState {
-    /// No image.
+    /// The image is not present.
     Absent,
-    /// An image for this machine's architecture, or one whose architecture is not reported.
+    /// The image is present, and its architecture matches this machine or is not reported.
     Present,
-    /// An image for this other architecture, such as `arm64`.
+    /// The image is present but built for another architecture, such as `arm64`.
     WrongArchitecture(String),
 }
 
 /// The process of one of kubeadm's static Pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodProcess {
-    /// The program, such as `kube-scheduler`.
+    /// The executable's name, such as `kube-scheduler`.
     pub program: &'static str,
-    /// Its process id.
+    /// The process ID.
     pub pid: i32,
-    /// When it was started, in milliseconds since the Unix epoch.
+    /// The start time, in milliseconds since the Unix epoch.
     pub started_ms: u64,
 }
 
-/// Receives each line of a running program. Lines are raw: the receiver must scrub them.
+/// A callback for each output line of a running process. The callback must redact secrets itself.
 pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
-/// The machine. Paths are absolute paths on the machine; the implementation decides where its root
-/// is mounted. The default methods describe a machine with nothing but plain files.
+/// Access to the machine that the agent manages.
+///
+/// Paths are absolute paths on that machine; the implementation decides where its root is mounted.
+/// The default methods model a machine that has only regular files.
 #[async_trait]
 pub trait Host: Send + Sync + 'static {
-    /// The content of a file.
+    /// Reads the content of a file.
     fn read(&self, path: &str) -> io::Result<Vec<u8>>;
 
-    /// Whether there is anything at `path`.
+    /// Checks whether anything exists at `path`.
     fn exists(&self, path: &str) -> bool;
 
-    /// Whether `path` is a directory with something in it.
+    /// Checks whether `path` is a non-empty directory.
     fn is_filled_dir(&self, path: &str) -> bool;
 
-    /// Names of the files in a directory, none if there is no such directory.
+    /// Lists the names of the files in a directory. Returns an empty list if the directory does not
+    /// exist.
     fn files(&self, dir: &str) -> io::Result<Vec<String>>;
 
-    /// All in a directory, sorted by name; nothing if there is no such directory.
+    /// Lists all entries of a directory, sorted by name. Returns an empty list if the directory
+    /// does not exist.
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {
         Ok(self.files(dir)?.into_iter().map(|name| Entry { name, kind: EntryKind::File }).collect())
     }
 
-    /// Copies a file, a symlink, or a folder without its content. Owner and permissions stay. A
-    /// file is whole or absent after a power cut.
+    /// Copies a file, a symlink, or a directory without its content, preserving owner and
+    /// permissions. Files are copied atomically and durably.
     fn copy(&self, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
         if kind == EntryKind::File { self.lay(to, 0o600, &self.read(from)?) } else { Ok(()) }
     }
 
-    /// Removes a file, or a folder with all in it; an absent one is fine.
+    /// Deletes a file, or a directory recursively. A missing path is not an error.
     fn remove_all(&self, path: &str) -> io::Result<()> {
         self.entries(path)?.iter().try_for_each(|entry| self.remove_all(&format!("{path}/{}", entry.name)))?;
         self.remove(path)
@@ -195,48 +201,50 @@ pub trait Host: Send + Sync + 'static {
         Err(io::ErrorKind::CrossesDevices.into())
     }
 
-    /// Where a symlink leads; `None` if `path` is none.
+    /// Returns the target of a symlink, or `None` if `path` is not a symlink.
     fn link_target(&self, _path: &str) -> Option<String> {
         None
     }
 
-    /// The end of a log file.
+    /// Reads the last lines of a log file.
     fn tail(&self, path: &str) -> io::Result<Tail> {
         let lines = String::from_utf8_lossy(&self.read(path)?).lines().map(str::to_owned).collect();
         Ok(Tail { lines, written_ms: self.unix_ms() })
     }
 
-    /// Returns the size of a file in bytes; 0 if there is none.
+    /// Returns the size of a file in bytes, or 0 if it does not exist.
     fn size(&self, path: &str) -> u64 {
         self.read(path).map_or(0, |content| content.len() as u64)
     }
 
-    /// The file system on which `path` lies, or would be made.
+    /// Returns the status of the file system that contains `path`, or would contain it if it
+    /// existed.
     fn volume(&self, _path: &str) -> Volume {
         Volume::default()
     }
 
-    /// Whether the server at the Unix socket `path` says that it has no CRI.
+    /// Checks whether the gRPC server at the Unix socket `path` reports the CRI as unimplemented.
     async fn lacks_cri(&self, _path: &str) -> bool {
         false
     }
 
-    /// Which program listens on this TCP port, in words. It reads the list of processes.
+    /// Describes the process that listens on this TCP port. This scans all processes.
     fn listener(&self, _port: u16) -> Option<String> {
         None
     }
 
-    /// Whether one of its interfaces has this address.
+    /// Checks whether the address is assigned to one of the machine's interfaces.
     fn has_address(&self, _address: IpAddr) -> bool {
         true
     }
 
-    /// Its address from which it would send to that one; `None` without a route.
+    /// Returns the source address that the machine would use to reach the given address, or `None`
+    /// if there is no route.
     fn source_towards(&self, _address: IpAddr) -> Option<IpAddr> {
         None
     }
 
-    /// The proxy that the programs inherit which the agent runs.
+    /// Returns the HTTPS proxy settings that child processes inherit.
     fn proxy(&self) -> Option<Proxy> {
         None
     }
@@ -256,66 +264,70 @@ pub trait Host: Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Whether somebody listens on the Unix socket `path`.
+    /// Checks whether the Unix socket `path` accepts connections.
     async fn answers(&self, path: &str) -> bool;
 
-    /// Sends a request to the API server that the kubeconfig at this path names, with its client
-    /// certificate. Any HTTP status is a response. Takes at most 15 seconds.
+    /// Sends a request to the API server in the given kubeconfig, using its client certificate.
+    /// HTTP error statuses are returned as responses. Times out after 15 seconds.
     async fn api_request(&self, kubeconfig: &str, _request: &Request) -> Result<Response, Failure> {
         Err(Failure::untouched(Cause::ApiServerUnreachable, format!("no route to the server of {kubeconfig}")))
     }
 
-    /// Replaces a file by `content`; it is whole or absent after a power cut. Parents are made with
-    /// mode 0755.
+    /// Writes a file atomically and durably. Missing parent directories are created with mode 0755.
     fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()>;
 
     /// Flushes the file systems of these directories to disk, including other programs' writes.
     /// Missing directories are ignored.
     fn synchronise(&self, dirs: &[&str]) -> io::Result<()>;
 
-    /// Removes a file; an absent one is fine.
+    /// Deletes a file. A missing file is not an error.
     fn remove(&self, path: &str) -> io::Result<()>;
 
-    /// If `path` is a plain file, moves its content to the file `name` beside it, and makes `path`
-    /// a symbolic link to that. A machine in memory has no links, and no Pods either.
+    /// Moves the content of the regular file `path` to the sibling file `name`, and replaces `path`
+    /// with a symlink to it. Does nothing if `path` is not a regular file.
+    ///
+    /// The default implementation is a no-op, because an in-memory machine has neither symlinks nor
+    /// Pods.
     fn turn_into_link(&self, _path: &str, _name: &str) -> io::Result<()> {
         Ok(())
     }
 
-    /// The processes of these programs that belong to kubeadm's static Pods.
+    /// Lists the processes of kubeadm's static Pods that run one of these executables.
     fn pod_processes(&self, _programs: &[&'static str]) -> Vec<PodProcess> {
         Vec::new()
     }
 
-    /// Asks such a process to end, or with `kill` ends it. One that is gone is fine.
+    /// Sends SIGTERM to a static Pod's process, or SIGKILL if `kill` is set. A process that has
+    /// already exited is not an error.
     fn end_pod_process(&self, _process: &PodProcess, _kill: bool) -> io::Result<()> {
         Ok(())
     }
 
-    /// Whether there is such a program.
+    /// Checks whether an executable with this name is in the search path.
     fn has_program(&self, program: &str) -> bool;
 
-    /// The path at which a program is found.
+    /// Returns the path of the executable with this name.
     fn program_path(&self, program: &str) -> Option<String> {
         self.has_program(program).then(|| format!("/usr/bin/{program}"))
     }
 
-    /// SHA-256 of a file of any size, in hexadecimal.
+    /// Computes the hex-encoded SHA-256 of a file of any size.
     async fn sha256(&self, path: &str) -> io::Result<String> {
         disk::sha256(self.read(path)?.as_slice())
     }
 
-    /// Asks the container runtime at this socket whether it has an image that this machine can run.
+    /// Checks whether the container runtime at this socket has the image for this machine's
+    /// architecture.
     async fn image_state(&self, _socket: &str, _image: &str) -> io::Result<ImageState> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Has the container runtime at this socket pull an image, as it would for the kubelet.
+    /// Pulls an image through the container runtime at this socket, as the kubelet would.
     async fn pull_image(&self, _socket: &str, _image: &str) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// The names of the other voters of the local etcd's cluster that can't answer for a quorum.
+    /// Returns the names of the other voting etcd members that cannot serve a linearizable read.
     async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
         Ok(Vec::new())
     }
@@ -326,44 +338,46 @@ pub trait Host: Send + Sync + 'static {
         Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
     }
 
-    /// A number that changes when the file is written or replaced. Cheap enough for every few
-    /// seconds.
+    /// Returns a hash that changes when the file is modified or replaced. Cheap enough to call
+    /// every few seconds.
     fn stamp(&self, path: &str) -> u64 {
         stamp_of(&self.read(path).ok())
     }
 
-    /// When a file was last written, in milliseconds since the Unix epoch; 0 if there is none.
+    /// Returns a file's modification time in milliseconds since the Unix epoch, or 0 if it does not
+    /// exist.
     fn written_ms(&self, _path: &str) -> u64 {
         0
     }
 
-    /// Names of the directories in a directory.
+    /// Lists the names of the subdirectories of a directory.
     fn folders(&self, _dir: &str) -> Vec<String> {
         Vec::new()
     }
 
-    /// The stamp of a program's file.
+    /// Returns a hash that changes when the executable with this name is modified or replaced.
     fn program_stamp(&self, program: &str) -> u64 {
         u64::from(self.has_program(program))
     }
 
-    /// Whether root runs this program in the host's PID namespace. It reads the list of processes.
+    /// Checks whether this executable is running as root in the host's PID namespace. This scans
+    /// all processes.
     fn is_running(&self, _program: &str) -> bool {
         false
     }
 
-    /// Whether another process holds a write lock of `fcntl` on that file.
+    /// Checks whether another process holds an `fcntl` write lock on the file.
     fn is_locked(&self, _path: &str) -> bool {
         false
     }
 
-    /// Whether somebody listens on this TCP port.
+    /// Checks whether any process listens on this TCP port.
     fn port_in_use(&self, port: u16) -> bool;
 
-    /// The clock, milliseconds since the Unix epoch.
+    /// Returns the current time in milliseconds since the Unix epoch.
     fn unix_ms(&self) -> u64;
 
-    /// Runs a program to its end. If it is cut short, its whole process group is killed.
+    /// Runs a command to completion. On timeout or cancellation, its whole process group is killed.
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output>;
 
     /// Returns whether a call of [`Self::run`] is running kubeadm or a package manager.
@@ -371,11 +385,11 @@ pub trait Host: Send + Sync + 'static {
         false
     }
 
-    /// Ends the kubeadm and kubectl processes that an earlier run of this agent left behind, and
-    /// waits until they are gone.
+    /// Terminates the kubeadm and kubectl processes left by an earlier run of this agent, and waits
+    /// for them to exit.
     async fn end_orphans(&self);
 
-    /// The members as the local etcd lists them. With `linearizable` it asks a quorum.
+    /// Lists the etcd members through the local etcd. A `linearizable` read requires a quorum.
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError>;
 
     /// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
@@ -389,10 +403,10 @@ pub trait Host: Send + Sync + 'static {
     }
 }
 
-/// A hash of `value`, to compare with another one of the same run of the agent.
+/// Hashes `value` for change detection. Hashes are comparable only within one run of the agent.
 pub fn stamp_of(value: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
-/// The machine, shared.
+/// A shared handle to a [`Host`].
 pub type SharedHost = Arc<dyn Host>;

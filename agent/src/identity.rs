@@ -1,8 +1,8 @@
-//! This machine's identity: its keys, which are made here and never leave, and its certificate from
-//! the fleet.
+//! This machine's identity: its private keys, which are generated locally and never leave the
+//! machine, and the certificate issued by the fleet.
 //!
-//! Every key is on disk before it is sent anywhere, so a crash never loses a key that a server has
-//! registered.
+//! Every key is written to disk before its public part is sent, so a crash never loses a key that a
+//! server has registered.
 
 mod fleet;
 
@@ -23,36 +23,37 @@ use zeroize::Zeroizing;
 
 use muster_common::files;
 
-/// The identity as it is stored, without any key.
+/// The machine's stored identity. It contains no private keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The fleet's id for this machine.
+    /// The node ID that the fleet assigned to this machine.
     pub node_id: String,
-    /// The fleet.
+    /// The fleet ID.
     pub fleet: String,
-    /// Grows with each renewal.
+    /// The certificate generation, incremented on each renewal.
     pub generation: u64,
-    /// Number of the key's file.
+    /// The number `N` of the key file `identity-N.key`.
     pub key: u64,
-    /// DER in hexadecimal, the leaf first.
+    /// The certificate chain as hex-encoded DER, leaf first.
     chain: Vec<String>,
-    /// DER of the fleet root in hexadecimal.
+    /// The fleet's root CA certificate as hex-encoded DER.
     root: String,
-    /// https URLs of node listeners.
+    /// The HTTPS URLs of the servers' node listeners.
     pub node_urls: Vec<String>,
-    /// https URLs of enrolment listeners, which know where the others are.
+    /// The HTTPS URLs of the enrolment listeners, which can provide current node listener URLs.
     #[serde(default)]
     pub enrolment_urls: Vec<String>,
-    /// Servers that were removed from the fleet, by number.
+    /// The IDs of the servers that were removed from the fleet.
     #[serde(default)]
     pub removed_servers: BTreeSet<u64>,
-    /// Pins of the fleet's earlier roots. The machine may have been configured with one of them.
+    /// The pins of the fleet's previous root CAs. The machine may still be configured with one of
+    /// them.
     #[serde(default)]
     former_pins: BTreeSet<String>,
 }
 
 impl Identity {
-    /// Builds the identity from a server's answer.
+    /// Creates an identity from a server's enrolment response.
     pub fn new(node_id: &str, fleet: &str, generation: u64, key: u64, chain: &[Vec<u8>], root: &[u8]) -> Self {
         Self {
             node_id: node_id.to_owned(),
@@ -68,32 +69,32 @@ impl Identity {
         }
     }
 
-    /// The same machine with the answer to a renewal.
+    /// Returns a copy of this identity with a renewed certificate and key number.
     #[must_use]
     pub fn renewed(&self, generation: u64, key: u64, chain: &[Vec<u8>]) -> Self {
         Self { generation, key, chain: chain.iter().map(hex::encode).collect(), ..self.clone() }
     }
 
-    /// The certificates, the leaf first.
+    /// Returns the certificate chain, leaf first.
     ///
     /// # Errors
-    /// If the stored text is damaged.
+    /// Fails if a stored certificate is not valid hex.
     pub fn chain(&self) -> Result<Vec<CertificateDer<'static>>, KeyError> {
         self.chain.iter().map(|text| decode(text)).collect()
     }
 
-    /// The fleet root.
+    /// Returns the fleet's root CA certificate.
     ///
     /// # Errors
-    /// If the stored text is damaged.
+    /// Fails if the stored certificate is not valid hex.
     pub fn root(&self) -> Result<CertificateDer<'static>, KeyError> {
         decode(&self.root)
     }
 
-    /// The certificate's validity period, in milliseconds since the Unix epoch.
+    /// Returns the certificate's validity period, in milliseconds since the Unix epoch.
     ///
     /// # Errors
-    /// If it is no node's certificate.
+    /// Fails if the stored chain is not a valid Muster certificate chain.
     pub fn validity(&self) -> Result<(u64, u64), KeyError> {
         let peer = Peer::of_certificates(&self.chain()?).map_err(|error| KeyError::Certificate(error.to_string()))?;
         Ok((peer.not_before_ms, peer.not_after_ms))
@@ -104,43 +105,43 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
     hex::decode(text).map(CertificateDer::from).map_err(|error| KeyError::Certificate(error.to_string()))
 }
 
-/// When to renew a certificate: after two thirds of its lifetime, less a jitter of up to a
-/// twentieth, chosen by `share` (0 to 255). So machines that enrolled together do not renew
-/// together.
+/// Returns when to renew a certificate, in milliseconds since the Unix epoch: after 2/3 of its
+/// lifetime, minus a jitter of up to 5% that `share` (0 to 255) selects. The jitter spreads the
+/// renewals of machines that enrolled together.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
     let life = not_after.saturating_sub(not_before);
     let early = life / 20 / 255 * u64::from(share);
     (not_before + life / 3 * 2).saturating_sub(early)
 }
 
-/// Why keys or certificate cannot be used.
+/// An error while loading or storing the machine's keys or certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
-    /// The disk refused.
+    /// A file could not be read or written.
     #[error("cannot read or write {}: {source}", path.display())]
     Disk {
-        /// The file of the identity.
+        /// The path of the file.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// A key is damaged.
+    /// A private key is corrupt.
     #[error("{} is no usable key; if it is lost for good, remove the state directory and enrol anew", path.display())]
     Key {
-        /// The file of the identity.
+        /// The path of the key file.
         path: PathBuf,
     },
-    /// A certificate is damaged, or not a node's.
+    /// A certificate is corrupt or is not a node certificate.
     #[error("the stored certificate cannot be used: {0}")]
     Certificate(String),
 }
 
-/// The identity key.
+/// The key pair with which the machine authenticates to servers.
 pub struct IdentityKey {
     pair: KeyPair,
 }
 
-// Written by hand so that it does not print the private key.
+// Implemented manually so that the private key is not printed.
 impl fmt::Debug for IdentityKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "IdentityKey({})", self.fingerprint())
@@ -148,15 +149,17 @@ impl fmt::Debug for IdentityKey {
 }
 
 impl IdentityKey {
-    /// SHA-256 of its SPKI: what an operator compares with the console.
+    /// Returns the SHA-256 of the key's SPKI. Users compare it with the machine's console before
+    /// approving the machine.
     pub fn fingerprint(&self) -> Pin {
         Pin::of_spki(&self.pair.subject_public_key_info())
     }
 
-    /// A certificate signing request (PKCS#10, DER). Its subject is empty: operators assign names.
+    /// Creates a certificate signing request (PKCS#10, DER). The subject is empty, because the
+    /// fleet assigns names.
     ///
     /// # Errors
-    /// If signing fails.
+    /// Fails if the request cannot be signed.
     pub fn request(&self) -> Result<Vec<u8>, KeyError> {
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
@@ -164,13 +167,13 @@ impl IdentityKey {
         Ok(request.der().to_vec())
     }
 
-    /// PKCS#8 in DER.
+    /// Returns the private key as DER-encoded PKCS#8.
     pub fn pkcs8(&self) -> &[u8] {
         self.pair.serialized_der()
     }
 
-    /// The TLS client identity of this key with the leaf of `chain`. Servers have the rest, and
-    /// would keep a copy of it for each connection.
+    /// Builds a TLS client identity from this key and the leaf of `chain`. The CA certificates are
+    /// omitted: servers already have them, and would keep a copy per connection.
     pub fn with_chain(&self, mut chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
         chain.truncate(1);
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.pkcs8().to_vec()));
@@ -178,29 +181,29 @@ impl IdentityKey {
     }
 }
 
-/// The directory with keys and certificate.
+/// The directory that stores the machine's keys and certificate.
 #[derive(Debug, Clone)]
 pub struct Keyring {
     dir: PathBuf,
 }
 
 impl Keyring {
-    /// The keyring in `dir`, which is made with mode 0700 where it is absent.
+    /// Opens the keyring in `dir`, creating the directory if needed and setting its mode to 0700.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Fails if the directory cannot be created or its mode cannot be set.
     pub fn open(dir: &Path) -> Result<Self, KeyError> {
-        // An existing directory, perhaps made by hand, also gets mode 0700.
+        // An existing directory, which may have been created manually, also gets mode 0700.
         let closed =
             files::make_directory(dir, 0o700).and_then(|()| fs::set_permissions(dir, Permissions::from_mode(0o700)));
         closed.map_err(|source| KeyError::Disk { path: dir.to_owned(), source })?;
         Ok(Self { dir: dir.to_owned() })
     }
 
-    /// The stored identity, if a fleet has given one.
+    /// Loads the stored identity. Returns `None` if the machine has not enrolled.
     ///
     /// # Errors
-    /// If it is damaged.
+    /// Fails if the identity file is unreadable or corrupt.
     pub fn identity(&self) -> Result<Option<Identity>, KeyError> {
         let path = self.dir.join("identity.json");
         let Some(bytes) = self.read(&path)? else {
@@ -209,19 +212,19 @@ impl Keyring {
         serde_json::from_slice(&bytes).map(Some).map_err(|error| KeyError::Certificate(error.to_string()))
     }
 
-    /// Replaces the stored identity.
+    /// Saves `identity`, replacing the stored one.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Fails if the file cannot be written.
     pub fn keep(&self, identity: &Identity) -> Result<(), KeyError> {
         let text = serde_json::to_vec_pretty(identity).map_err(|error| KeyError::Certificate(error.to_string()))?;
         self.write(&self.dir.join("identity.json"), &text)
     }
 
-    /// The identity key with this number, made and stored if there is none.
+    /// Loads the identity key with this number, generating and storing it if it does not exist.
     ///
     /// # Errors
-    /// If the disk refuses or the key is damaged.
+    /// Fails on an I/O error or if the stored key is corrupt.
     pub fn key(&self, number: u64) -> Result<IdentityKey, KeyError> {
         let path = self.dir.join(format!("identity-{number}.key"));
         if let Some(pem) = self.read(&path)? {
@@ -235,10 +238,11 @@ impl Keyring {
         Ok(IdentityKey { pair })
     }
 
-    /// The key to which secrets for this machine are sealed, made and stored if there is none.
+    /// Loads the key that decrypts secrets sealed to this machine, generating and storing it if it
+    /// does not exist.
     ///
     /// # Errors
-    /// If the disk refuses or the key is damaged.
+    /// Fails on an I/O error or if the stored key is corrupt.
     pub fn sealing(&self) -> Result<SealingPrivateKey, KeyError> {
         let path = self.dir.join("sealing.key");
         let bad = |_: SealingError| KeyError::Key { path: path.clone() };
@@ -250,10 +254,10 @@ impl Keyring {
         Ok(key)
     }
 
-    /// Removes every key and the identity: the machine enrols as a new one.
+    /// Deletes all keys and the identity, so that the machine enrols as a new node.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Fails if the directory cannot be listed or a file cannot be deleted.
     pub fn forget(&self) -> Result<(), KeyError> {
         let disk = |path: &Path| {
             let path = path.to_owned();
@@ -268,7 +272,8 @@ impl Keyring {
         Ok(())
     }
 
-    /// Removes the keys before number `current`, once that one is in use.
+    /// Deletes the identity keys numbered below `current`. Call this only after a server has
+    /// accepted the current key.
     pub fn drop_older(&self, current: u64) {
         for number in (current.saturating_sub(8)..current).rev() {
             let path = self.dir.join(format!("identity-{number}.key"));
@@ -291,7 +296,7 @@ impl Keyring {
     }
 }
 
-/// Whether `dir` lies on a file system that does not survive a reboot.
+/// Checks whether `dir` is on a file system that does not survive a reboot.
 pub fn is_ephemeral(dir: &Path) -> bool {
     const TMPFS: i128 = 0x0102_1994;
     const RAMFS: i128 = 0x8584_58f6;
@@ -306,7 +311,7 @@ pub fn is_ephemeral(dir: &Path) -> bool {
     }
 }
 
-/// The upper directory of the root, if that is an overlay.
+/// Returns the upper directory of the root file system, if that is an overlay.
 fn upper_dir() -> Option<PathBuf> {
     let mounts = fs::read_to_string("/proc/self/mounts").ok()?;
     let root = mounts
@@ -316,7 +321,7 @@ fn upper_dir() -> Option<PathBuf> {
     options.split(',').find_map(|option| option.strip_prefix("upperdir=")).map(PathBuf::from)
 }
 
-/// The delay before a failed renewal is tried again.
+/// The delay before a failed certificate renewal is retried.
 pub const RENEW_AGAIN: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
@@ -326,7 +331,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_made_once_and_readable_by_their_owner_alone() {
+    fn keys_are_generated_once_with_owner_only_permissions() {
         let dir = tempfile::tempdir().unwrap();
         let keyring = Keyring::open(&dir.path().join("state")).unwrap();
         let (first, again) = (keyring.key(1).unwrap(), keyring.key(1).unwrap());
@@ -340,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_key_is_refused_rather_than_replaced() {
+    fn corrupt_key_is_rejected_and_not_replaced() {
         let dir = tempfile::tempdir().unwrap();
         let keyring = Keyring::open(dir.path()).unwrap();
         fs::write(dir.path().join("identity-1.key"), "nonsense").unwrap();
@@ -350,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_survives_the_disk_and_old_keys_go() {
+    fn identity_is_persisted_and_old_keys_are_deleted() {
         let dir = tempfile::tempdir().unwrap();
         let keyring = Keyring::open(dir.path()).unwrap();
         assert_eq!(keyring.identity().unwrap(), None);
@@ -367,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn renewal_is_at_two_thirds_of_life_or_a_little_before() {
+    fn renewal_is_due_at_two_thirds_of_lifetime_minus_jitter() {
         let day = 86_400_000;
         let at = renew_at_ms((0, 30 * day), 0);
         assert!((20 * day - 3..=20 * day).contains(&at));
@@ -377,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_does_not_print() {
+    fn debug_output_omits_private_key() {
         let dir = tempfile::tempdir().unwrap();
         let key = Keyring::open(dir.path()).unwrap().key(1).unwrap();
         assert_eq!(format!("{key:?}"), format!("IdentityKey({})", key.fingerprint()));

@@ -1,5 +1,5 @@
-//! The agent's own types for what a server asks of this machine. Only [`crate::wire`] builds them
-//! from protobuf messages.
+//! Domain types for the instructions that a server sends to the agent. Only [`crate::wire`] builds
+//! them from protobuf messages.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,12 +12,12 @@ use crate::preflight::Requirements;
 
 pub use muster_cluster::JobKind;
 
-/// The permanent name of one step of one attempt.
+/// The stable identifier of a step within a join attempt.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key {
     /// The number of the join attempt.
     pub attempt: u32,
-    /// Id of the step in it.
+    /// The step's ID within the attempt.
     pub step: String,
 }
 
@@ -30,84 +30,86 @@ impl fmt::Display for Key {
 /// One job of an instruction: a step of the join, a task or an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// Unique in its attempt.
+    /// The step's ID, unique within its attempt.
     pub id: String,
-    /// The work of the step.
+    /// The kind of job.
     pub kind: JobKind,
-    /// The step may run now.
+    /// Whether the step may run now.
     pub open: bool,
-    /// The server has recorded its success.
+    /// Whether the server has recorded the step's success.
     pub done: bool,
-    /// What the call needs, sealed.
+    /// The step's files and secrets, encrypted to this node's sealing key.
     pub payload: Option<SealedToNode>,
-    /// The call is ended after this; `None`: the default of the kind.
+    /// The job's timeout, or `None` for the default of its kind.
     pub limit: Option<Duration>,
-    /// What the kind needs that is no secret, such as an operator's argument; may be empty.
+    /// A non-secret argument whose meaning depends on the job kind. May be empty.
     pub argument: String,
 }
 
-/// What this machine must do now.
+/// The work that the server currently assigns to this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Instruction {
-    /// Grows with every change.
+    /// A number that increases with every change of the instruction.
     pub revision: u64,
-    /// Grows when the join starts anew.
+    /// The join attempt, incremented when the join restarts.
     pub attempt: u32,
-    /// Frozen name; empty until admitted.
+    /// The node's name, which is fixed once assigned. Empty until the machine is admitted.
     pub node_name: String,
-    /// Name of the cluster.
+    /// The cluster's name.
     pub cluster: String,
-    /// The phase, as it is shown to people.
+    /// The node's lifecycle phase, for display.
     pub phase: String,
-    /// The fleet counts the join as failed.
+    /// Whether the server considers the join failed.
     pub has_failed: bool,
-    /// What is waited for, for the console.
+    /// A status message for the console that explains what the node is waiting for.
     pub message: String,
-    /// Start nothing new.
+    /// Whether the agent must not start new jobs.
     pub hold: bool,
-    /// In order.
+    /// The steps, in execution order.
     pub steps: Vec<Step>,
-    /// All is done and recorded.
+    /// Whether the server has recorded all steps as done.
     pub complete: bool,
-    /// Of the cluster, e.g. `v1.36.2`.
+    /// The cluster's Kubernetes version, such as `v1.36.2`.
     pub kubernetes_version: String,
-    /// For the preflight checks. `None` once the join is complete, and from an older server.
+    /// The requirements for the preflight checks. `None` once the join is complete, or if an older
+    /// server does not send them.
     pub requirements: Option<Box<Requirements>>,
 }
 
 impl Instruction {
-    /// The step with this key, if it is of this attempt.
+    /// Returns the step identified by `key`, if it belongs to this attempt.
     pub fn step(&self, key: &Key) -> Option<&Step> {
         self.steps.iter().find(|step| key.attempt == self.attempt && step.id == key.step)
     }
 
-    /// The key of one of its steps.
+    /// Returns the key of `step` in this attempt.
     pub fn key(&self, step: &Step) -> Key {
         Key { attempt: self.attempt, step: step.id.clone() }
     }
 }
 
-/// A file to write before a call.
+/// A file to write before a job runs.
 #[derive(Clone, PartialEq, Eq)]
 pub struct FileToLay {
-    /// Absolute, without `..`; checked when it is made.
+    /// The absolute path, validated during decoding to contain no `..`.
     pub path: String,
-    /// Permission bits, at most `0o7777`.
+    /// The permission bits, at most `0o777`.
     pub mode: u32,
-    /// Whole content; wiped when dropped.
+    /// The file content, zeroed on drop.
     pub content: Zeroizing<Vec<u8>>,
-    /// Holds a credential of this join only.
+    /// Whether the file contains temporary credentials and must be deleted after the join.
     pub transient: bool,
 }
 
-/// What a call needs, decrypted. It is kept only during the call and never stored as a whole.
+/// The decrypted files and secrets of a job. The payload is kept in memory only while the job runs,
+/// and is never stored as a whole.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Payload {
     /// The files to write.
     pub files: Vec<FileToLay>,
-    /// Path of kubeadm's configuration among them.
+    /// The path of the kubeadm configuration, if it is one of `files`.
     pub config_path: Option<String>,
-    /// Values to blank out of all output.
+    /// The secrets to redact from all output.
     pub scrub: Vec<Zeroizing<String>>,
     /// Whether to request the kubelet's client certificate before kubeadm runs.
     pub needs_kubelet_certificate: bool,
@@ -120,7 +122,7 @@ impl fmt::Debug for Payload {
 }
 
 impl Payload {
-    /// Paths of the files that hold a credential of this join only.
+    /// Returns the paths of the files that contain temporary credentials.
     pub fn transient_paths(&self) -> Vec<String> {
         self.files.iter().filter(|file| file.transient).map(|file| file.path.clone()).collect()
     }

@@ -1,7 +1,7 @@
-//! The steps that this machine has begun and ended. It is written to disk before the agent acts, so
-//! that work resumes after a reboot.
+//! The on-disk record of the steps that this machine has started and finished. It is written before
+//! the agent acts, so that work resumes after a crash or reboot.
 //!
-//! The journal holds no secret: names of steps, paths, scrubbed messages.
+//! The journal contains no secrets, only step names, paths and redacted messages.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,88 +14,89 @@ use crate::preflight::Standing;
 use crate::report::{Failure, Seen};
 use muster_common::files;
 
-/// Grows when an agent can no longer read what the one before wrote.
+/// The journal's format version, incremented on every incompatible change.
 const FORMAT: u32 = 4;
 
-/// What became of one piece of work.
+/// The recorded state of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "state")]
 pub enum State {
-    /// The call was about to be made. After a restart, the agent must find out how far it got.
+    /// The job has started or was about to start. After a restart, the agent must determine how far
+    /// it got.
     Started {
-        /// The last phase that kubeadm was seen to enter, for people.
+        /// The last kubeadm phase observed. Informational only.
         phase: String,
     },
-    /// It succeeded and must never be made again.
+    /// The job succeeded and must never run again.
     Succeeded {
-        /// What it saw, for the report.
+        /// The job's observations, for the report to the server.
         seen: Seen,
-        /// Its duration in milliseconds.
+        /// The job's duration in milliseconds.
         elapsed_ms: u64,
-        /// A server has recorded it.
+        /// Whether a server has acknowledged the result.
         reported: bool,
     },
-    /// It failed; only a new attempt makes it again.
+    /// The job failed. It runs again only in a new attempt.
     Failed {
         /// The cause of the failure.
         failure: Failure,
-        /// Its duration in milliseconds.
+        /// The job's duration in milliseconds.
         elapsed_ms: u64,
-        /// A server has recorded it.
+        /// Whether a server has acknowledged the result.
         reported: bool,
     },
 }
 
 impl State {
-    /// Whether nothing more will happen to it.
+    /// Returns whether the job has succeeded or failed.
     pub const fn is_terminal(&self) -> bool {
         !matches!(self, State::Started { .. })
     }
 
-    /// Whether a server still has to be told.
+    /// Returns whether the job has a result that no server has acknowledged yet.
     pub const fn is_unreported(&self) -> bool {
         matches!(self, State::Succeeded { reported: false, .. } | State::Failed { reported: false, .. })
     }
 }
 
-/// One piece of work.
+/// The journal record of one job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// The work of the step.
+    /// The kind of job.
     pub kind: JobKind,
-    /// What became of it.
+    /// The job's state.
     #[serde(flatten)]
     pub state: State,
 }
 
-/// Everything that must outlive this process, identity aside.
+/// The agent's persistent state, apart from its identity.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Journal {
-    /// The id of the node that this journal belongs to; empty before the first enrolment.
+    /// The ID of the node that this journal belongs to. Empty before the first enrolment.
     pub node: String,
-    /// The attempt that this machine works on; it never goes back.
+    /// The current join attempt. It never decreases.
     pub attempt: u32,
-    /// By name.
+    /// The job records, by attempt and step.
     pub entries: BTreeMap<Key, Entry>,
-    /// The attempt whose calls have changed the machine and were not undone by a reset.
+    /// The attempt that modified the machine, unless a reset has undone its changes.
     pub changed_by: Option<u32>,
-    /// The step of the join that began here and has neither succeeded nor been reset.
+    /// The join step that has started and has neither succeeded nor been reset.
     pub unfinished: Option<JobKind>,
-    /// This machine is a member of its cluster.
+    /// Whether this machine has joined its cluster.
     pub joined: bool,
-    /// Where this attempt's kubeadm configuration lies.
+    /// The path of this attempt's kubeadm configuration.
     pub config_path: Option<String>,
-    /// Paths of the files on this machine that hold credentials of this join.
+    /// The paths of temporary credential files that still have to be deleted.
     pub litter: Vec<String>,
 }
 
-/// What every format begins with.
+/// The version field that all journal formats share.
 #[derive(Deserialize)]
 struct FormatOnly {
     format: u32,
 }
 
-/// The stored form. JSON can't have two-part keys, so the entries are a list.
+/// The serialised form of a journal. The entries are a list, because JSON has no composite keys.
 #[derive(Serialize, Deserialize)]
 struct StoredJournal {
     format: u32,
@@ -118,7 +119,7 @@ struct StoredEntry {
 }
 
 impl Journal {
-    /// The bytes on disk.
+    /// Serialises the journal to its on-disk JSON form.
     pub fn to_json(&self) -> Vec<u8> {
         let stored = StoredJournal {
             format: FORMAT,
@@ -139,12 +140,12 @@ impl Journal {
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
-    /// The journal of node `id`: this one, or a new one if this belongs to another node, because
-    /// attempts and steps are counted per node.
+    /// Returns this journal if it belongs to node `id`, or else a new one, because attempts and
+    /// steps are counted per node.
     ///
-    /// A new journal inherits the files to remove, and a half-done join that needs a reset. It does
-    /// not inherit a finished join: the operator who admitted the machine as another node decides
-    /// what happens to the old one.
+    /// A new journal inherits the files to delete, and a partial join that needs a reset. It does
+    /// not inherit a completed join: the administrator who approved the machine as another node
+    /// decides what happens to the old one.
     #[must_use]
     pub fn of_node(self, id: &str) -> Self {
         if self.node == id {
@@ -160,17 +161,17 @@ impl Journal {
         self.changed_by.is_some() && !self.joined
     }
 
-    /// How far this machine's join has come.
+    /// Returns the progress of this machine's join.
     pub const fn standing(&self) -> Standing {
         Standing { joined: self.joined, begun: self.changed_by.is_some() }
     }
 
-    /// Reads what [`Journal::to_json`] wrote.
+    /// Parses the output of [`Journal::to_json`].
     ///
     /// # Errors
-    /// If it is not a journal of a format that this agent knows.
+    /// Fails if the data is corrupt or has an unsupported format version.
     pub fn from_json(bytes: &[u8]) -> Result<Self, JournalError> {
-        // The format first: the rest of another format does not parse, and is not damaged.
+        // Check the version first, so that another format is not reported as corruption.
         let FormatOnly { format } = serde_json::from_slice(bytes).map_err(JournalError::Unreadable)?;
         if format != FORMAT {
             return Err(JournalError::Format { found: format });
@@ -189,47 +190,47 @@ impl Journal {
     }
 }
 
-/// Why a journal cannot be used. An unreadable journal is never taken for an empty one: that would
-/// run calls twice.
+/// An error while loading or saving the journal. An unreadable journal is never treated as empty,
+/// because jobs would then run twice.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The disk refused.
+    /// The file could not be read or written.
     #[error("cannot read or write {}: {source}", path.display())]
     Disk {
-        /// The journal's file.
+        /// The path of the journal.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// It is not a journal.
+    /// The file is not a valid journal.
     #[error("the journal is damaged: {0}")]
     Unreadable(serde_json::Error),
-    /// An agent of another version wrote it.
+    /// The journal was written by an agent with a different format version.
     #[error(
         "the journal has format {found}, this agent knows {FORMAT}; run the agent that wrote it. Only if this machine is to leave its cluster: `muster-agent reset`"
     )]
     Format {
-        /// Its number.
+        /// The format version in the file.
         found: u32,
     },
 }
 
-/// The journal's file.
+/// The file in which the journal is stored.
 #[derive(Debug, Clone)]
 pub struct JournalFile {
     path: PathBuf,
 }
 
 impl JournalFile {
-    /// The journal of the agent whose state lies in `state_dir`.
+    /// Returns the journal file in `state_dir`.
     pub fn in_dir(state_dir: &Path) -> Self {
         Self { path: state_dir.join("journal.json") }
     }
 
-    /// What it holds; an absent file is an empty journal.
+    /// Loads the journal. Returns an empty journal if the file does not exist.
     ///
     /// # Errors
-    /// [`JournalError`].
+    /// Returns a [`JournalError`] if the file is unreadable, corrupt or has an unsupported format.
     pub fn load(&self) -> Result<Journal, JournalError> {
         match std::fs::read(&self.path) {
             Ok(bytes) => Journal::from_json(&bytes),
@@ -238,10 +239,10 @@ impl JournalFile {
         }
     }
 
-    /// Replaces it; it is on the disk when this returns.
+    /// Writes the journal atomically and durably.
     ///
     /// # Errors
-    /// [`JournalError::Disk`].
+    /// Returns [`JournalError::Disk`] on an I/O error.
     pub fn save(&self, journal: &Journal) -> Result<(), JournalError> {
         files::replace(&self.path, 0o600, &journal.to_json())
             .map_err(|source| JournalError::Disk { path: self.path.clone(), source })
@@ -289,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_survives_the_disk() {
+    fn journal_round_trips_through_disk() {
         let dir = tempfile::tempdir().unwrap();
         let file = JournalFile::in_dir(dir.path());
         assert_eq!(file.load().unwrap(), Journal::default());
@@ -298,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn another_node_begins_a_journal_of_its_own_and_a_half_done_join_is_still_to_be_reset() {
+    fn new_node_id_starts_new_journal_but_inherits_partial_join() {
         let half_done = mk_journal();
         assert_eq!(half_done.clone().of_node("node-1"), half_done);
         let other = half_done.clone().of_node("node-2");
@@ -310,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_or_newer_journal_is_refused_rather_than_forgotten() {
+    fn corrupt_or_incompatible_journal_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let file = JournalFile::in_dir(dir.path());
         std::fs::write(dir.path().join("journal.json"), b"{").unwrap();

@@ -1,7 +1,7 @@
-//! Stock kubeadm: how it is called, what its output means, and why it failed.
+//! Runs unmodified kubeadm, parses its output and diagnoses its failures.
 //!
-//! Secrets reach kubeadm in files only, never as arguments; every line it prints is scrubbed before
-//! anything else sees it.
+//! Secrets are passed to kubeadm only in files, never as arguments. Every line of its output is
+//! redacted before further processing.
 
 mod adopt;
 mod advice;
@@ -45,5 +45,5 @@ pub use output::phase_of;
 pub use scrub::Scrubber;
 pub(crate) use tunnel_targets::etcd_address;
 
-/// The Node annotation in which kubeadm before 1.34 keeps the container runtime's socket.
+/// The Node annotation in which kubeadm before 1.34 stores the container runtime's socket.
 const CRI_SOCKET_ANNOTATION: &str = "kubeadm.alpha.kubernetes.io/cri-socket";

@@ -1,7 +1,8 @@
-//! The key that outlives the power: in a TPM, or else in a variable of the firmware. It signs the
-//! keys that are made anew, so that a machine without a disk is known again (docs/diskless.md).
+//! The device key: a signing key in a TPM or a UEFI variable that survives reboots. It signs newly
+//! generated identity keys, so that the fleet recognises a diskless machine after a reboot
+//! (docs/diskless.md).
 //!
-//! A thread of its own speaks to the hardware, and nobody waits for that thread without a limit.
+//! A dedicated thread accesses the hardware, and every wait for that thread has a timeout.
 
 mod firmware;
 mod tpm;
@@ -15,37 +16,37 @@ use tokio::sync::oneshot;
 
 use tpm::{Tpm, TpmError};
 
-/// How long the agent waits for a signature. A slow TPM takes a few seconds for its key.
+/// The timeout for a signature. A slow TPM needs a few seconds to derive its key.
 const SIGNS_WITHIN: Duration = Duration::from_secs(10);
-/// Requests that wait for the thread. More pile up only behind a TPM that hangs.
+/// The capacity of the signing thread's queue. It fills up only if the TPM hangs.
 const REQUESTS_WAITING: usize = 8;
 
-/// Where a lasting key may be. The default is nowhere.
+/// The locations in which to look for the device key. By default there are none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Places {
-    /// A device, or a socket of swtpm.
+    /// The path of a TPM device or swtpm socket.
     pub tpm: Option<PathBuf>,
-    /// Where efivarfs is mounted.
+    /// The mount point of efivarfs.
     pub variables: Option<PathBuf>,
 }
 
-/// A signature by the lasting key.
+/// A signature made with the device key.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Proof {
-    /// P-256, an uncompressed point.
+    /// The P-256 public key, as an uncompressed point.
     pub(crate) public_key: Vec<u8>,
-    /// r and s, 32 bytes each.
+    /// The ECDSA values r and s, 32 bytes each.
     pub(crate) signature: Vec<u8>,
     pub(crate) in_firmware: bool,
 }
 
-/// What came of a request to sign.
+/// The result of a signing request.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Answer {
     Signed(Proof),
-    /// The machine has no lasting key, until somebody changes something.
+    /// The machine has no usable device key. Retrying will not help.
     NoKey,
-    /// The TPM has not answered. It may do so next time.
+    /// The TPM timed out or had a transient error. A retry may succeed.
     Late,
 }
 
@@ -61,12 +62,12 @@ enum Request {
     Release,
 }
 
-/// The way to the machine's lasting key. Cheap to clone.
+/// A handle to the machine's device key. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LastingKey(Option<SyncSender<Request>>);
 
 impl LastingKey {
-    /// Starts the thread, if there is a place to look at. The hardware is not touched yet.
+    /// Starts the signing thread, unless `places` is empty. The TPM is not opened yet.
     pub(crate) fn at(places: &Places) -> Self {
         if *places == Places::default() {
             return Self(None);
@@ -77,22 +78,23 @@ impl LastingKey {
         Self(started.inspect_err(|error| tracing::warn!(%error, "no lasting key: no thread")).ok().map(|_| send))
     }
 
-    /// Whether there is any place where it may be.
+    /// Returns whether the signing thread was started.
     const fn may_exist(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Has the TPM make its key, while the caller goes on.
+    /// Starts deriving the TPM key in the background.
     pub(crate) fn prepare(&self) {
         self.send(Request::Prepare);
     }
 
-    /// Frees the key's place in the TPM, while the caller goes on.
+    /// Unloads the key from the TPM in the background.
     pub(crate) fn release(&self) {
         self.send(Request::Release);
     }
 
-    /// Signs. With `may_make`, a machine without a TPM first makes a key in its firmware.
+    /// Signs `subject` with the device key. If `may_make` is set, a machine without a TPM first
+    /// creates a key in a UEFI variable.
     pub(crate) async fn sign(&self, subject: Subject<'_>, may_make: bool) -> Answer {
         if !self.may_exist() {
             return Answer::NoKey;
@@ -107,23 +109,23 @@ impl LastingKey {
     }
 
     fn send(&self, request: Request) {
-        // If the queue is full the request is dropped, and with it the way to answer.
+        // If the queue is full, the request is dropped, which closes its response channel.
         drop(self.0.as_ref().map(|requests| requests.try_send(request)));
     }
 }
 
-/// What the thread has.
+/// The state of the signing thread.
 struct Signer {
     places: Places,
     tpm: Option<Tpm>,
-    /// The last thing that was logged, so that it is said once.
+    /// The last logged warning, used to suppress repeats.
     told: String,
 }
 
 impl Signer {
     fn serve(mut self, requests: &Receiver<Request>) {
         self.places.variables.iter().for_each(|variables| firmware::hide(variables));
-        // Why the preparation has failed for good: the signature after it does not try again.
+        // A permanent error from `Prepare`, kept so that the next `Sign` does not retry.
         let mut failed = None;
         for request in requests {
             match request {
@@ -139,22 +141,22 @@ impl Signer {
     }
 
     fn open(&mut self) -> Result<(), TpmError> {
-        // A machine that has a key in its firmware goes on with that one: it is bound to its node.
+        // An existing firmware key takes precedence over the TPM, because it is bound to the node.
         if self.tpm.is_none() && !self.places.variables.as_deref().is_some_and(firmware::has_key) {
             self.tpm = self.places.tpm.as_deref().map(Tpm::open).transpose()?;
         }
         Ok(())
     }
 
-    /// `None` if no TPM is used.
+    /// Signs with the TPM. Returns `None` if no TPM is in use.
     fn by_tpm(&mut self, message: &[u8]) -> Result<Option<Proof>, TpmError> {
         self.open()?;
         let signed = self.tpm.as_mut().map(|tpm| tpm.sign(message)).transpose();
         signed.inspect_err(|_| self.tpm = None)
     }
 
-    /// The firmware stands in only for a TPM that is absent or refuses for good. Otherwise a
-    /// machine would have now one key, and now the other.
+    /// Falls back to the firmware key, but only if the TPM is absent or has failed permanently.
+    /// Otherwise the machine would alternate between 2 keys.
     fn or_by_firmware(&mut self, by_tpm: Result<Option<Proof>, TpmError>, message: &[u8], may_make: bool) -> Answer {
         match by_tpm {
             Ok(Some(proof)) => return Answer::Signed(proof),

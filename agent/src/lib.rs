@@ -1,12 +1,24 @@
-//! The agent: it proves who its machine is, holds one stream to a server of its fleet, does what it
-//! is told with stock kubeadm, and reports.
+//! The Muster agent, which runs on every machine of a fleet.
 //!
-//! In reading order: [`phase`] decides (pure), [`session`] carries out, [`journal`] remembers,
-//! [`executor`] does the steps, with [`kubeadm`] or as a [`rehearsal`]. [`run`] is the whole agent;
-//! several may run in one process.
+//! The agent enrols with a Muster server to obtain a certificate, then keeps one gRPC stream open
+//! to a server. It receives instructions on that stream, executes them with stock kubeadm, and
+//! reports the results.
 //!
-//! The agent is a small static binary, so it links no Kubernetes library, Raft or storage. [`api`]
-//! makes the few requests that it needs.
+//! # Architecture
+//!
+//! [`run`] is the entry point. It takes [`Settings`] and an [`Executor`]. Several agents can run in
+//! one process.
+//!
+//! - [`phase`] is a pure state machine that decides which job to run, probe or report next.
+//! - [`session`] is the event loop. It manages the connection and executes the state machine's
+//!   actions.
+//! - [`journal`] persists job state, so that work resumes after a crash or reboot.
+//! - [`executor`] runs jobs, either with [`kubeadm`] or simulated by [`rehearsal`].
+//! - [`host`] abstracts the machine's files, processes and sockets.
+//! - [`identity`] stores the machine's keys and certificate.
+//!
+//! The agent is a small static binary, so it links no Kubernetes client, Raft or storage library.
+//! [`api`] implements the few Kubernetes API requests that it needs.
 
 pub mod api;
 pub mod cli;

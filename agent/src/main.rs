@@ -1,4 +1,4 @@
-//! `muster-agent`: see the library.
+//! The entry point of the `muster-agent` binary. The implementation is in the library crate.
 
 use std::process::ExitCode;
 

@@ -1,8 +1,8 @@
-//! Every decision of the agent: what is run, probed, reported and forgotten, and when. Pure: no
-//! clock, disk or network.
+//! The agent's state machine, which decides when jobs are run, probed, reported and removed from
+//! the journal. It is pure: it uses no clock, disk or network.
 //!
 //! [`Decider::on`] takes the current state and one event, and returns the next state and a list of
-//! actions. An [`Action::Save`] comes before every action that can't be repeated; the session
+//! actions. An [`Action::Save`] precedes every action that is not idempotent, and the session
 //! executes actions strictly in order.
 
 mod event;
@@ -19,11 +19,11 @@ use crate::report::{Ended, Failure, Outcome, Progress, Seen};
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
 
-/// How often an interrupted call is probed before it is abandoned. At five seconds
-/// per probe that is four minutes, the time that kubeadm itself gives a control plane to start.
+/// The maximum number of probes before an interrupted job is abandoned. At 5 seconds per probe this
+/// is 4 minutes, which matches kubeadm's timeout for a control plane to start.
 pub const PROBES_MAX: u32 = 48;
 
-/// The one call that changes the machine.
+/// The state of the job that is modifying the machine. At most one such job runs at a time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Busy {
     Probing { key: Key, kind: JobKind, looks: u32 },
@@ -39,7 +39,7 @@ impl Busy {
     }
 }
 
-/// The agent's state.
+/// The agent's state machine.
 #[derive(Debug, Clone, Default)]
 pub struct Decider {
     journal: Journal,
@@ -52,45 +52,46 @@ pub struct Decider {
     repeated: BTreeSet<Key>,
     busy: Option<Busy>,
     watching: Option<(Key, JobKind)>,
-    /// The snapshot of etcd that is taken beside the one call.
+    /// The running etcd snapshot job, which may run concurrently with other jobs.
     copying: Option<Key>,
-    /// The latest progress of running calls, to be sent on a new stream.
+    /// The latest progress of each running job, to resend on a new stream.
     latest: BTreeMap<Key, (Progress, u64)>,
 }
 
 impl Decider {
-    /// The state at a start of the agent, from the journal of its last run.
+    /// Creates the initial state from the journal of the agent's previous run.
     pub fn new(journal: Journal) -> Self {
         Self { journal, ..Self::default() }
     }
 
-    /// What is to be on the disk.
+    /// Returns the journal to persist.
     pub const fn journal(&self) -> &Journal {
         &self.journal
     }
 
-    /// The instruction in force.
+    /// Returns the current instruction.
     pub const fn instruction(&self) -> Option<&Instruction> {
         self.instruction.as_ref()
     }
 
-    /// Whether nothing runs that changes the machine.
+    /// Returns whether no job is modifying the machine.
     pub const fn is_idle(&self) -> bool {
         self.busy.is_none()
     }
 
-    /// Whether the server has recorded everything there is to record.
+    /// Returns whether the server has acknowledged all job results.
     pub fn is_told(&self) -> bool {
         !self.journal.entries.values().any(|entry| entry.state.is_unreported())
     }
 
-    /// Whether the server has said that all is done, and nothing is running or unreported.
+    /// Returns whether the instruction is complete, the agent is idle, and all results are
+    /// acknowledged.
     pub fn is_complete(&self) -> bool {
         let complete = self.instruction.as_ref().is_some_and(|instruction| instruction.complete);
         complete && self.is_idle() && self.is_told()
     }
 
-    /// One step of the agent.
+    /// Applies `input` and returns the next state and the actions to execute.
     #[must_use]
     pub fn on(mut self, input: Input) -> (Self, Vec<Action>) {
         let mut actions = Vec::new();
@@ -112,8 +113,8 @@ impl Decider {
     }
 
     fn instructed(&mut self, instruction: Instruction, actions: &mut Vec<Action>) {
-        // A server that lags behind the log may show an earlier attempt. Its work must not be done
-        // again.
+        // A server that lags behind the Raft log may send an earlier attempt, whose steps must not
+        // run again.
         if instruction.attempt < self.journal.attempt {
             return;
         }
@@ -144,8 +145,9 @@ impl Decider {
         }
     }
 
-    /// Tasks and orders would fill the journal for ever: one that is no longer asked for is
-    /// forgotten, unless it runs or its end has not been recorded.
+    /// Removes the journal entries of tasks and orders that are no longer in the instruction, so
+    /// that the journal does not grow forever. Keeps those that are running or have an
+    /// unacknowledged result.
     fn forget_recorded(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;
@@ -162,7 +164,7 @@ impl Decider {
         }
     }
 
-    /// Whether no further step of the join needs the files that were written for it.
+    /// Checks whether all join steps are done, so that their temporary files can be deleted.
     fn join_is_over(&self) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -176,8 +178,8 @@ impl Decider {
             return;
         }
         actions.push(Action::Sweep(std::mem::take(&mut self.journal.litter)));
-        // Save after removing the files. A crash in between only sweeps twice; in the other order
-        // it would leave the files for ever.
+        // Save after deleting the files. A crash in between only repeats the deletion; the reverse
+        // order could leak the files.
         actions.push(Action::Save);
     }
 
@@ -205,8 +207,8 @@ impl Decider {
         }
     }
 
-    /// The first step of the join that is not recorded as done, if it may run and has not ended
-    /// here.
+    /// Returns the first join step that the server has not recorded as done, if it may run and has
+    /// not finished locally.
     fn frontier<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
         let step = instruction.steps.iter().filter(|step| step.kind.is_step()).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)
@@ -232,7 +234,8 @@ impl Decider {
             actions.push(Action::Probe { key, kind, again: false });
             return;
         }
-        // A half-done join must be reset first. A member is never reset: its join is refused.
+        // A partial join must be reset first. A cluster member is never reset; its join is rejected
+        // instead.
         let mode = if kind.begins_join() && self.journal.is_half_done() { Mode::GiveUp } else { Mode::Fresh };
         self.open(key, kind, mode, actions);
     }
@@ -269,8 +272,8 @@ impl Decider {
         actions.push(Action::Run { key, kind, mode });
     }
 
-    /// Whether the server still wants this step to run now. The instruction may have changed during
-    /// the probe.
+    /// Checks whether the step should still run now. The instruction may have changed during the
+    /// probe.
     fn is_wanted(&self, key: &Key) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -312,7 +315,7 @@ impl Decider {
         if let (Progress::Phase(word), Some(entry)) = (&progress, self.journal.entries.get_mut(&key))
             && let State::Started { phase } = &mut entry.state
         {
-            // Only for people who read the journal, so it is not worth its own write.
+            // The phase is informational, so it does not trigger a journal write.
             phase.clone_from(word);
         }
         self.latest.insert(key.clone(), (progress.clone(), elapsed_ms));
@@ -323,7 +326,7 @@ impl Decider {
         let kind = match self.busy.take() {
             Some(Busy::Running { key: k, kind }) if k == key => Some(kind),
             Some(Busy::Opening { key: k, kind, .. }) if k == key => {
-                // Nothing ran, so the machine is as earlier calls left it.
+                // Nothing ran, so the machine is as earlier jobs left it.
                 if let Ended::Failed(failure) = &mut ended {
                     failure.clean &= !(kind.is_join_call() && self.journal.is_half_done());
                 }
@@ -345,7 +348,7 @@ impl Decider {
         self.proceed(actions);
     }
 
-    /// Records a call's result in the journal, and reports it.
+    /// Records a job's result in the journal and reports it to the server.
     fn conclude(&mut self, key: &Key, kind: JobKind, ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let state = match ended {
             Ended::Succeeded(seen) => {
@@ -366,8 +369,8 @@ impl Decider {
         self.report_end(key, actions);
     }
 
-    /// Whether no step of this attempt's join can still need its files: it failed, or there is none
-    /// under way.
+    /// Checks whether no join is in progress in this attempt: it has failed, completed or not
+    /// started. Its temporary files can then be deleted.
     fn nothing_joins(&self) -> bool {
         let attempt = self.journal.attempt;
         let mut join =

@@ -1,5 +1,5 @@
-//! What the machine looks like before anything is done to it. No secret leaves a server before this
-//! has passed.
+//! Types for the preflight checks, which inspect the machine before it is modified. A server
+//! releases no secrets until they pass.
 
 use std::path::Path;
 
@@ -9,11 +9,11 @@ use muster_common::files;
 pub use muster_cluster::facts::{Finding, KUBELET_DOWN, Preflight};
 pub use muster_cluster::requirements::{NOT_CHECKED, Requirements};
 
-/// The file in the state directory with the last requirements. Only commands that a person types
-/// read it: the running agent waits for those that are in force.
+/// The file in the state directory that caches the last received requirements, for interactive
+/// commands. An agent that has yet to join waits for current ones instead.
 const REQUIREMENTS: &str = "requirements.json";
 
-/// The requirements that this machine was told last; empty ones if it was told none.
+/// Loads the last received preflight requirements, or the defaults if there are none.
 pub(crate) fn remembered(state_dir: &Path) -> Requirements {
     let bytes = std::fs::read(state_dir.join(REQUIREMENTS)).unwrap_or_default();
     serde_json::from_slice(&bytes).unwrap_or_default()
@@ -27,23 +27,23 @@ pub(crate) fn remember(state_dir: &Path, requirements: &Requirements) {
     }
 }
 
-/// The finding of a member whose kubelet does not run.
+/// Returns the finding for a cluster member whose kubelet is not running.
 pub(crate) fn kubelet_down() -> Finding {
     let message = "its kubelet does not run: journalctl -u kubelet -n 50 says why".to_owned();
     Finding { check: KUBELET_DOWN.to_owned(), message, fatal: false }
 }
 
-/// How far this machine's join has come, according to its journal.
+/// The progress of this machine's join, according to its journal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Standing {
-    /// It is a member.
+    /// Whether the machine has joined its cluster.
     pub joined: bool,
-    /// A join has changed the machine and was not reset, so kubeadm's files on it belong to this
-    /// join.
+    /// Whether a join has modified the machine without being reset. If so, existing kubeadm files
+    /// belong to that join.
     pub begun: bool,
 }
 
-/// The part of the report that only a control plane has, once it has joined.
+/// The fields of the preflight report that apply only to a joined control-plane node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ControlPlane {
     /// See [`Preflight::certificates`].

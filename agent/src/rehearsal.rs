@@ -1,16 +1,16 @@
-//! A rehearsal of kubeadm: the same steps, phases, reports and failures, and nothing done to the
+//! Simulates kubeadm with the same steps, phases, reports and failures, without modifying the
 //! machine.
 //!
-//! Each finished step adds a line to `<state>/rehearsal.log`, on disk before the step ends:
-//! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset instead of it. So a test
-//! can check that nothing was done twice. `reset` alone means that the machine was cleaned, as an
-//! operator must clean a real one before it can become another node.
+//! Before a step finishes, it durably appends a line to `<state>/rehearsal.log`: `<attempt>
+//! <step>`, or `<attempt> <step> reset` if the machine was reset instead. Tests use this log to
+//! check that nothing ran twice. A line with only `reset` means that the machine was cleaned, as an
+//! administrator must clean a real machine before it joins as another node.
 //!
-//! The words `KubeadmMissing`, `KubeletDown`, `ApiServerDown` and `RenewalFails` in the file
-//! [`Options::faults`] give the machine that fault, for as long as they stand there.
-//! `Runs=v1.37.0` simulates a manual upgrade, and `EtcdNoQuorum` fails etcd's readiness check.
-//! The faults of upgrades and reboots are in `maintenance`. A joined machine reports all words to
-//! the server, whose simulated cluster shows faults such as `Blocks=NODE` and `DnsDown`.
+//! Faults are injected by writing keywords to the file [`Options::faults`], and last until they are
+//! removed. `KubeadmMissing`, `KubeletDown`, `ApiServerDown` and `RenewalFails` cause the fault of
+//! that name. `Runs=v1.37.0` simulates a manual upgrade, and `EtcdNoQuorum` fails etcd's readiness
+//! check. See `maintenance` for upgrade and reboot faults. A joined machine reports all keywords to
+//! the server, whose simulated cluster implements faults such as `Blocks=NODE` and `DnsDown`.
 
 mod certificates;
 mod maintenance;
@@ -31,40 +31,40 @@ use crate::phase::{Evidence, Membership, Mode, Tristate};
 use crate::preflight::{Finding, KUBELET_DOWN, Preflight, kubelet_down};
 use crate::report::{Ended, EtcdMember, EtcdMembers, Failure, NodeObservation, Progress, Seen};
 
-/// The machine was made clean: what was done before does not count.
+/// The log line that marks the machine as cleaned. Earlier lines are ignored.
 const CLEANED: &str = "reset";
 
 /// A failure to simulate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Injection {
-    /// In this attempt.
+    /// The attempt in which the failure occurs.
     pub attempt: u32,
-    /// At this step.
+    /// The ID of the step that fails.
     pub step: String,
-    /// With this cause.
+    /// The cause to report.
     pub cause: Cause,
-    /// As if a reset had worked.
+    /// Whether to report the machine as clean, as if a reset had succeeded.
     pub clean: bool,
 }
 
-/// Times and failures of a rehearsal.
+/// The timing and fault injection options of a simulated machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
-    /// Version that the preflight report claims until the cluster's is known.
+    /// The Kubernetes version to report until the cluster's version is known.
     pub kubernetes_version: String,
-    /// Shortest and longest time of a phase.
+    /// The minimum and maximum duration of a simulated phase.
     pub phase: (Duration, Duration),
-    /// Times are the same for the same seed; the node's name or id.
+    /// The seed for deterministic phase durations, usually the node's name or ID.
     pub seed: String,
     /// The failures to simulate.
     pub failures: Vec<Injection>,
-    /// A file that names faults of the machine. It need not exist.
+    /// The file that lists the faults to inject. It need not exist.
     pub faults: Option<PathBuf>,
-    /// The file in which a control plane keeps the ends of its certificates. Without it, it has
-    /// none.
+    /// The file in which a simulated control plane stores its certificate expiry dates. If unset,
+    /// it has no certificates.
     pub certificates: Option<PathBuf>,
-    /// The file in which it keeps the versions that upgrades have given it. Without it, it forgets
-    /// them.
+    /// The file that stores the component versions after simulated upgrades. If unset, upgrades are
+    /// not persisted.
     pub versions: Option<PathBuf>,
 }
 
@@ -82,14 +82,14 @@ impl Default for Options {
     }
 }
 
-/// Simulates kubeadm.
+/// A simulated kubeadm.
 #[derive(Debug, Clone)]
 pub struct Rehearsal {
     options: Arc<Options>,
 }
 
 impl Rehearsal {
-    /// With these options.
+    /// Creates a simulated kubeadm with these options.
     pub fn new(options: Options) -> Self {
         Self { options: Arc::new(options) }
     }
@@ -102,17 +102,18 @@ impl Rehearsal {
         self.faults().is_some_and(|text| text.split_whitespace().any(|word| word == check))
     }
 
-    /// What follows `key` in a word of the faults.
+    /// Returns the value of the fault keyword that starts with `key`.
     fn value_of(&self, key: &str) -> Option<String> {
         self.faults()?.split_whitespace().find_map(|word| word.strip_prefix(key)).map(str::to_owned)
     }
 
-    /// Changes with the file of faults; 0 without one.
+    /// Returns a hash of the faults file, or 0 if there is no such file.
     pub(crate) fn stamp(&self) -> u64 {
         self.faults().map_or(0, |text| crate::host::stamp_of(&text))
     }
 
-    /// A machine with the programs of the cluster's version.
+    /// Returns the preflight report of a simulated machine whose binaries match the cluster's
+    /// version.
     pub(crate) fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
         let known = kubernetes_version.filter(|version| !version.is_empty());
         let runs = self.value_of("Runs=");
@@ -147,7 +148,7 @@ impl Rehearsal {
         report
     }
 
-    /// What the log says of an interrupted step, in the terms of a real machine.
+    /// Derives the evidence for an interrupted step from the simulation log.
     pub(crate) fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
         let done = is_logged(state_dir, &line_of(key));
         let prepared = done || matches!(kind, JobKind::JoinEtcd | JobKind::JoinFinish);
@@ -165,7 +166,7 @@ impl Rehearsal {
         }
     }
 
-    /// Simulates the operator who cleans a machine before it becomes another node.
+    /// Simulates an administrator cleaning the machine before it joins as another node.
     pub(crate) fn be_clean(&self, state_dir: &Path) {
         self.forget_certificates();
         self.forget_versions();
@@ -174,7 +175,7 @@ impl Rehearsal {
         }
     }
 
-    /// Simulates a call.
+    /// Simulates a job.
     pub(crate) async fn execute(&self, job: Job, feed: &Feed) -> Ended {
         if job.kind == JobKind::TakeSnapshot {
             return crate::snapshot::take(None, &job, feed).await;
@@ -263,7 +264,7 @@ fn phases(kind: JobKind) -> &'static [&'static str] {
         JobKind::JoinWorker => &["preflight", "kubelet-start"],
         JobKind::WaitReady => &["wait"],
         JobKind::Reset => &["reset"],
-        // Any other kind takes a moment, and succeeds.
+        // All other kinds have one short phase.
         _ => &["work"],
     }
 }
@@ -277,7 +278,7 @@ fn node(seed: &str) -> NodeObservation {
     }
 }
 
-/// An etcd in which this machine votes.
+/// Returns a member list in which this machine is the only voter.
 fn members(seed: &str) -> EtcdMembers {
     let id = hex::encode(&Sha256::digest(seed.as_bytes())[..8]);
     let own = EtcdMember {

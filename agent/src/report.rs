@@ -1,4 +1,4 @@
-//! What this machine tells a server about a piece of work.
+//! Domain types for the job reports that the agent sends to a server.
 
 pub use muster_cluster::claim::clip_to as clip;
 use serde::{Deserialize, Serialize};
@@ -6,134 +6,135 @@ use serde::{Deserialize, Serialize};
 use crate::instruction::Key;
 use crate::kubeadm::Cause;
 
-/// Longest message of a failure, bytes: what a server stores.
+/// The maximum length of a failure message in bytes, which matches the server's limit.
 pub const MESSAGE_BYTES_MAX: usize = 2048;
 
-/// Why a call failed and how it left the machine.
+/// The cause of a job's failure and the state in which it left the machine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Failure {
-    /// From the closed list.
+    /// The machine-readable cause.
     pub cause: Cause,
-    /// The program's last error, scrubbed, at most [`MESSAGE_BYTES_MAX`].
+    /// The last error message, with secrets redacted and truncated to [`MESSAGE_BYTES_MAX`].
     pub message: String,
-    /// Nothing was changed, or a reset followed and worked.
+    /// Whether the machine is unchanged or was reset successfully.
     pub clean: bool,
 }
 
 impl Failure {
-    /// A failure that changed nothing.
+    /// Creates a failure that left the machine unchanged.
     pub fn untouched(cause: Cause, message: impl Into<String>) -> Self {
         Self { cause, message: clip(&message.into(), MESSAGE_BYTES_MAX), clean: true }
     }
 
-    /// A failure that left something behind.
+    /// Creates a failure that left the machine partially modified.
     pub fn unclean(cause: Cause, message: impl Into<String>) -> Self {
         Self { clean: false, ..Self::untouched(cause, message) }
     }
 }
 
-/// A member as etcd lists it.
+/// An entry of etcd's member list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EtcdMember {
-    /// Hexadecimal.
+    /// The member ID in hexadecimal.
     pub id: String,
-    /// Empty until it first started.
+    /// The member's name. Empty until the member first starts.
     pub name: String,
-    /// Where its peers reach it.
+    /// The member's peer URLs.
     pub peer_urls: Vec<String>,
-    /// Does not vote yet.
+    /// Whether the member is a non-voting learner.
     pub learner: bool,
 }
 
-/// What an etcd answered.
+/// A member list returned by etcd.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EtcdMembers {
-    /// All of them.
+    /// All members of the etcd cluster.
     pub members: Vec<EtcdMember>,
-    /// The one that answered, hexadecimal.
+    /// The hexadecimal ID of the member that returned the list.
     pub self_id: String,
 }
 
 impl EtcdMembers {
-    /// Whether the member that answered votes.
+    /// Checks whether the member that returned the list is a voter.
     pub fn self_votes(&self) -> bool {
         self.members.iter().any(|member| member.id == self.self_id && !member.learner)
     }
 }
 
-/// What the machine's own kubeconfig shows of its Node.
+/// The status of this machine's Node, read with the machine's own kubeconfig.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeObservation {
-    /// The Node exists.
+    /// Whether the Node exists.
     pub found: bool,
-    /// Its Ready condition is True.
+    /// Whether the Node's Ready condition is `True`.
     pub ready: bool,
-    /// Reason of that condition.
+    /// The reason of the Ready condition.
     pub reason: String,
-    /// Message of that condition.
+    /// The message of the Ready condition.
     pub message: String,
-    /// What its kubelet says it is.
+    /// The version that the kubelet reports.
     pub kubelet_version: String,
-    /// Tells a Node from a later one of the same name.
+    /// The Node's UID, which distinguishes it from a later Node of the same name.
     pub uid: String,
 }
 
-/// What a successful call saw.
+/// The observations that a successful job reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
-    /// For calls about etcd.
+    /// The etcd member list, for jobs that involve etcd.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<Box<EtcdMembers>>,
-    /// For `WaitReady`.
+    /// The Node's status, for `WaitReady` jobs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Box<NodeObservation>>,
-    /// What it found or did, in a line for people; operators see it in `muster job list`.
+    /// A one-line, human-readable summary, shown by `muster job list`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
 }
 
-/// How a call ended.
+/// The result of a job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Ended {
-    /// It did what it should.
+    /// The job succeeded.
     Succeeded(Seen),
-    /// The call failed, for this cause.
+    /// The job failed.
     Failed(Failure),
-    /// The agent is being stopped. Its next run finds out how far the call got.
+    /// The job was interrupted because the agent is stopping. The next run determines how far it
+    /// got.
     Stopped,
 }
 
-/// News of a running call.
+/// A progress update from a running job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
     /// kubeadm entered a phase.
     Phase(String),
-    /// The Node changed.
+    /// The Node's status changed.
     Node(NodeObservation),
 }
 
-/// What a report says of its call.
+/// The job status in a report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// The call has begun.
+    /// The job has started.
     Started,
-    /// It came this far.
+    /// The job has made progress.
     Progress(Progress),
-    /// The call succeeded, with what it found out.
+    /// The job succeeded, with these observations.
     Succeeded(Seen),
-    /// The call failed, with its cause and whether the machine was left clean.
+    /// The job failed, with its cause and whether the machine was left clean.
     Failed(Failure),
 }
 
-/// The state of one call, as sent.
+/// A status report for one job, sent to the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// Unique in its stream.
+    /// The sequence number, unique within a stream.
     pub sequence: u64,
-    /// Of what.
+    /// The job that the report is about.
     pub key: Key,
-    /// What became of it.
+    /// The job's status.
     pub outcome: Outcome,
-    /// Time since the call began.
+    /// The time since the job started, in milliseconds.
     pub elapsed_ms: u64,
 }

@@ -1,5 +1,5 @@
-//! Carries decisions out: connect, step, act, report; and back off and try the next server when
-//! that fails.
+//! The agent's event loop. It connects to a server, drives the state machine, executes its actions
+//! and sends reports. On a connection error it backs off and tries the next server.
 
 mod act;
 mod backoff;
@@ -42,12 +42,12 @@ use link::{Dialled, Incoming, Link};
 pub use life::run;
 pub(crate) use link::first_instruction;
 
-/// When a machine reconnects after it was told of a new root: late enough for its server to present
-/// that root, and spread out so that not all machines reconnect at once.
+/// The minimum delay before reconnecting after a server announces a new root CA, so that the server
+/// is ready to present it. Jitter is added so that agents do not all reconnect at once.
 const LOOK_AFTER: Duration = Duration::from_secs(2);
 const LOOK_WITHIN: Duration = Duration::from_secs(20);
 
-/// Something that a task of the session found out.
+/// The result of one of the session's background tasks.
 enum Event {
     Preflight(Box<Preflight>),
     /// Whether the kubelet of this member is down.
@@ -57,17 +57,17 @@ enum Event {
     Renewed(Result<Identity, String>),
 }
 
-/// How a session ends that had no error.
+/// The reason why a session ended without an error.
 enum End {
-    /// The agent has done what it was started for, or is to stop.
+    /// The agent has finished its work or was asked to stop.
     Of(Outcome),
-    /// The fleet does not know this machine as that node any more.
+    /// The fleet no longer recognises this machine under its stored node ID.
     NotThisNode,
-    /// The keys belong to another machine, from which this disk was copied.
+    /// The keys belong to another machine, from which this disk was cloned.
     KeysOfAnother,
 }
 
-/// The life of this machine as one node.
+/// The state of the agent while it runs under one node ID.
 struct Session {
     agent: Agent,
     sealing: SealingPrivateKey,
@@ -79,28 +79,28 @@ struct Session {
     news: (mpsc::Sender<News>, mpsc::Receiver<News>),
     events: (mpsc::Sender<Event>, mpsc::Receiver<Event>),
     tasks: TaskTracker,
-    /// The cancellation tokens of the running calls.
+    /// The cancellation tokens of the running jobs.
     stops: BTreeMap<Key, CancellationToken>,
-    /// A decrypted payload that its call has not taken yet.
+    /// A decrypted payload whose job has not started yet.
     opened: Option<(Key, Payload)>,
     lines: link::Lines,
     clocks: Clocks,
     kubelet: kubelet::KubeletWatch,
     readiness: readiness::Readiness,
-    /// The last instruction has asked for a lasting key in the firmware.
+    /// Whether the last instruction requested a device key in the firmware.
     wants_firmware_key: bool,
     stopping: Option<stop::Stopping>,
     tunnels: tunnel::Tunnels,
 }
 
-/// Moments that the session waits for or counts from.
+/// The session's deadlines and timestamps.
 struct Clocks {
     unreachable_since: Option<Instant>,
     last_error: String,
     failed_since: Option<Instant>,
     preflight_at: Instant,
     clock_report_at: Instant,
-    /// When to reconnect to see which root the fleet has.
+    /// The time at which to reconnect to verify a newly announced root CA.
     look_at: Option<Instant>,
     renew: renew::Schedule,
 }
@@ -110,7 +110,7 @@ impl Session {
         let journal = JournalFile::in_dir(&agent.settings.state_dir);
         let phase = Decider::new(agent.journal_of(&journal, &identity)?);
         let renew = renew::Schedule::of(&identity, 0)?;
-        // As another node, the machine may have another role.
+        // A new node ID may come with a different role, so earlier requirements no longer apply.
         agent.executor.require(None);
         Ok(Self {
             sealing: agent.keyring.sealing()?,
@@ -216,8 +216,8 @@ impl Session {
                 Err(Error::Refused { reason, message })
             }
             Err(error) => {
-                // The pauses grow to half a minute, so this does not flood the log. And a machine
-                // that is stuck must say why.
+                // Log every failure, so that a stuck machine shows the cause. The backoff grows to
+                // 30 s, which limits the log volume.
                 tracing::warn!(%error, "no server takes this machine's stream yet; trying on");
                 self.agent
                     .status
@@ -276,7 +276,7 @@ impl Session {
         }
     }
 
-    /// Tells people on the console what has changed.
+    /// Logs a new instruction and updates the console status and the related timers.
     fn show(&mut self, next: &crate::instruction::Instruction) {
         let done = self.phase.journal().attempt;
         if next.attempt < done {
@@ -292,7 +292,8 @@ impl Session {
             });
         }
         if last.is_none_or(|last| last.kubernetes_version != next.kubernetes_version) {
-            // A rehearsal takes on the cluster's version.
+            // Repeat the preflight checks, because a simulated machine adopts the cluster's
+            // version.
             self.clocks.preflight_at = Instant::now();
         }
         if !next.has_failed {
@@ -321,7 +322,8 @@ impl Session {
                 }
                 match &ended {
                     Ended::Failed(failure) => {
-                        // The next attempt is judged by how the machine is now.
+                        // Refresh the preflight report, because the next attempt depends on the
+                        // machine's current state.
                         self.clocks.preflight_at = Instant::now();
                         tracing::error!(step = %key, cause = %failure.cause, clean = failure.clean, elapsed_ms, "step failed: {}", failure.message);
                     }
@@ -371,7 +373,7 @@ impl Session {
     }
 }
 
-/// How the session ends, if this error ends it.
+/// Returns the reason to end the session, if `error` requires that.
 fn end_by(error: &LinkError) -> Option<End> {
     match error {
         LinkError::NotThisNode => Some(End::NotThisNode),

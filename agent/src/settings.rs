@@ -1,4 +1,4 @@
-//! The agent's settings, from whichever source.
+//! The agent's resolved settings, independent of their source.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,25 +20,25 @@ use muster_common::files;
 pub struct Token(Zeroizing<String>);
 
 impl Token {
-    /// The token in `text`, which may be all that `muster token create` printed; `None` if nothing
-    /// is there.
+    /// Extracts the token from `text`, which may be the entire output of `muster token create`.
+    /// Returns `None` if the text is blank.
     pub fn new(text: &str) -> Option<Self> {
         let text = Zeroizing::new(muster_common::text::value(text));
         let found = find_token(&text);
         (!found.is_empty()).then(|| Self(Zeroizing::new(found.to_owned())))
     }
 
-    /// For a file that only root can read.
+    /// Returns the secret token. Write it only to files that only root can read.
     pub(crate) fn expose(&self) -> &str {
         &self.0
     }
 
-    /// Proves to a fleet that this machine holds it. The token itself is shown to nobody.
+    /// Creates a proof of possession of the token for `statement`. The token itself is never sent.
     pub(crate) fn prove(&self, statement: &[u8]) -> TokenProof {
         TokenProof::new(&self.0, Purpose::Machine, statement)
     }
 
-    /// Its public id, or a marker that the token is malformed.
+    /// Returns the token's public ID, or a marker if the token is malformed.
     pub(crate) fn id(&self) -> &str {
         muster_trust::token_id(&self.0).unwrap_or(muster_cluster::claim::MALFORMED_TOKEN)
     }
@@ -50,14 +50,14 @@ impl fmt::Debug for Token {
     }
 }
 
-/// The role, name and labels that the machine asks for. They are only claims.
+/// The role, name and labels that the machine requests. The server decides whether to use them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wanted {
-    /// `worker`, `control-plane`, or empty for whatever the fleet decides.
+    /// The requested role: `worker`, `control-plane`, or empty to let the server choose.
     pub role: String,
-    /// Empty for whatever the fleet decides.
+    /// The requested node name, or empty to let the server choose.
     pub node_name: String,
-    /// For selectors.
+    /// The labels that selectors can match.
     pub labels: BTreeMap<String, String>,
 }
 
@@ -66,70 +66,72 @@ pub struct Wanted {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FileSettings {
-    /// Addresses.
+    /// The addresses of the servers' enrolment listeners.
     #[serde(default)]
     pub server: Vec<String>,
-    /// The pin.
+    /// The pin of the fleet's root CA.
     pub ca_hash: Option<String>,
-    /// What to ask for.
+    /// The requested role.
     pub role: Option<String>,
-    /// What to ask for.
+    /// The requested node name.
     pub node: Option<String>,
-    /// For selectors: `k=v,…`.
+    /// The labels that selectors can match, as `k=v,…`.
     pub labels: Option<String>,
-    /// The TPM: a device, a socket, or `none`.
+    /// The path of a TPM device or socket, or `none`.
     pub tpm: Option<String>,
     /// Whether to refuse tunnels to etcd.
     pub no_etcd_tunnel: Option<bool>,
-    /// File with the enrolment token.
+    /// The path of the file that contains the enrolment token.
     pub token_file: Option<PathBuf>,
 }
 
-/// The file in the state directory.
+/// The name of the file in the state directory that stores the last used settings.
 pub const REMEMBERED: &str = "agent.toml";
 
-/// Where facts come from.
+/// The source of the machine's facts.
 #[derive(Debug, Clone)]
 pub enum FactSource {
-    /// This machine.
+    /// Read the facts from the real machine.
     Machine(Sources),
-    /// Given, for rehearsals of many machines in one process.
+    /// Use fixed facts, for simulating many machines in one process.
     Given(Box<Facts>),
 }
 
-/// Everything that [`crate::run`] needs to know.
+/// The configuration of [`crate::run`].
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Enrolment listeners, at least one.
+    /// The servers' enrolment listeners. Must not be empty.
     pub servers: Vec<ServerUrl>,
-    /// The pin of the fleet root, the only trust anchor.
+    /// The pin of the fleet's root CA, which is the only trust anchor.
     pub pin: Pin,
-    /// The token that admits the machine. Without one, an operator must approve it.
+    /// The enrolment token. Without one, the machine needs manual approval.
     pub token: Option<Token>,
-    /// For keys and journal; made with mode 0700.
+    /// The directory for the keys and the journal. It is created with mode 0700.
     pub state_dir: PathBuf,
-    /// End when the server has recorded that the node is Ready, instead of staying attached.
+    /// Whether to exit once the server has recorded that the node is Ready, instead of staying
+    /// connected.
     pub once: bool,
-    /// End after this time without any server; `None`: never.
+    /// The time without a reachable server after which the agent exits, or `None` to retry forever.
     pub give_up_after: Option<Duration>,
-    /// What the machine claims to be.
+    /// The source of the facts that the machine reports.
     pub facts: FactSource,
-    /// What it asks for.
+    /// The role, name and labels to request.
     pub wanted: Wanted,
     /// How long a running job may continue after a stop is requested, or after its last kubeadm or
     /// package manager call has exited.
     pub grace: Duration,
-    /// Lock the state directory against other agents, which costs a file descriptor. Without it the
-    /// caller must ensure that, as a rehearsal of ten thousand machines in one process does.
+    /// Whether to hold the state directory lock, which costs a file descriptor. If `false`, the
+    /// caller must ensure exclusive access, as a simulation of 10,000 machines in one process does.
     pub exclusive: bool,
-    /// Where the key may be that outlives the power.
+    /// The locations in which to look for the device key.
     pub lasting_key: Places,
-    /// Refuse tunnels to etcd. The agent still reports etcd's status.
+    /// Whether to refuse tunnels to etcd. The agent still reports etcd's status.
     pub no_etcd_tunnel: bool,
 }
 
 impl Settings {
-    /// Settings with servers, pin and state directory, and defaults for everything else.
+    /// Creates settings with the given servers, pin and state directory, and defaults for
+    /// everything else.
     pub fn new(servers: Vec<ServerUrl>, pin: Pin, state_dir: PathBuf) -> Self {
         Self {
             servers,
@@ -140,7 +142,7 @@ impl Settings {
             give_up_after: None,
             facts: FactSource::Machine(Sources::default()),
             wanted: Wanted::default(),
-            // Most calls end within it; systemd gives 90 s.
+            // Most jobs finish within this time.
             grace: Duration::from_secs(30),
             exclusive: true,
             lasting_key: Places::default(),
@@ -148,12 +150,11 @@ impl Settings {
         }
     }
 
-    /// Stores the settings in the state directory, so that after a
-    /// reboot the service continues with what somebody typed. The token is not stored: it is
-    /// secret, and used up by then.
+    /// Saves the settings in the state directory, so that after a reboot the service continues with
+    /// the flags of a manual run. The token is not saved: it is secret, and already used by then.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Fails if the file cannot be written.
     pub(crate) fn remember(&self) -> Result<(), KeyError> {
         let Wanted { role, node_name, labels } = &self.wanted;
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
@@ -176,7 +177,7 @@ impl Settings {
         files::replace(&path, 0o600, text.as_bytes()).map_err(|source| KeyError::Disk { path, source })
     }
 
-    /// The facts to send.
+    /// Returns the facts to send to the server, including the requested role, name and labels.
     pub(crate) fn facts(&self) -> Facts {
         let facts = match &self.facts {
             FactSource::Machine(sources) => crate::facts::read(sources),

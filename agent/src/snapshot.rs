@@ -1,5 +1,5 @@
-//! The job `take-snapshot`: a copy of etcd's database goes into a file without a name, is checked
-//! there, and is sent to a server. Memory use does not depend on its size.
+//! The `take-snapshot` job: streams an etcd snapshot into an unlinked temporary file, verifies it,
+//! and uploads it to a server. Memory use does not depend on the snapshot's size.
 
 mod bolt;
 mod encryption;
@@ -22,7 +22,8 @@ use crate::host::Host;
 use crate::kubeadm::Cause;
 use crate::report::{Ended, Failure, Seen};
 
-/// Does the job with the etcd of `host`. A rehearsal has no host, and makes a database up.
+/// Takes and uploads a snapshot of the etcd on `host`. If `host` is `None`, uploads a fake snapshot
+/// for a simulated machine.
 pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Ended {
     let limit = job.limit.unwrap_or(Duration::from_millis(job.kind.limit_ms()));
     let work = Box::pin(timeout(limit, copy_and_send(host, job, feed)));
@@ -59,12 +60,12 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Resul
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }
 
-/// Copies etcd's database into `file`, and returns the keys that its Secrets are encrypted with,
-/// and the digests of the cluster's public keys.
+/// Copies etcd's database into `file`. Returns the encryption configuration of its Secrets and the
+/// digests of the cluster's public keys.
 async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Preamble, Failure> {
     let unhealthy = |why: String| Failure::untouched(Cause::EtcdUnhealthy, why);
     let keys = || encryption::read(host).map_err(|why| Failure::untouched(Cause::InvalidConfiguration, why));
-    // A member that is cut off from the others would give old data without a word.
+    // Require a quorum: a partitioned member would silently return stale data.
     host.etcd_members(true).await.map_err(|error| unhealthy(error.to_string()))?;
     let before = keys()?;
     etcd::snapshot(host, &mut tokio::fs::File::from_std(file), room).await.map_err(unhealthy)?;
@@ -76,8 +77,8 @@ async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Preamble, Failur
     Ok(Preamble { encryption_configuration: before, key_digests: PUBLIC_KEY_FILES.map(digest).into() })
 }
 
-/// A file that is gone when it is closed, and how large it may become: half of the free space, for
-/// etcd may be on the same disk.
+/// Creates an unlinked temporary file and returns it with its size limit in bytes. The limit is
+/// half of the free space, because etcd may use the same disk.
 fn unnamed_file(directory: &Path) -> io::Result<(File, u64)> {
     let path = directory.join("snapshot.tmp");
     let file = File::options().read(true).write(true).create(true).truncate(true).mode(0o600).open(&path)?;

@@ -1,4 +1,5 @@
-//! One agent at a time on a state directory: two would fight for one identity, and join twice.
+//! Ensures that only one agent uses a state directory at a time. Otherwise 2 agents would share one
+//! identity and join twice.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -7,47 +8,47 @@ use std::path::{Path, PathBuf};
 
 use muster_common::files;
 
-/// The lock file. It holds the process id and the instance id.
+/// The name of the lock file, which contains the process ID and the instance ID.
 const FILE: &str = "agent.lock";
 
-/// The right to use a state directory. The kernel takes it back when the process ends, however it
-/// ends.
+/// An exclusive lock on a state directory. The kernel releases it when the process exits, even
+/// after a crash.
 #[derive(Debug)]
 pub struct StateLock {
     _file: File,
 }
 
-/// Why a state directory cannot be used.
+/// An error while locking a state directory.
 #[derive(Debug, thiserror::Error)]
 pub enum StateLockError {
-    /// Another agent does.
+    /// Another agent holds the lock.
     #[error(
         "this machine has its agent already: process {process} uses {}. To run this one, end that one first: `systemctl stop muster-agent`, \
          or `kill {process}`",
         dir.display()
     )]
     InUse {
-        /// The directory.
+        /// The state directory.
         dir: PathBuf,
-        /// The id of the other process.
+        /// The ID of the process that holds the lock.
         process: String,
     },
-    /// The disk refused.
+    /// The lock file could not be created, locked or written.
     #[error("cannot use {}: {source}", path.display())]
     Disk {
-        /// The lock file.
+        /// The path of the lock file.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: io::Error,
     },
 }
 
 impl StateLock {
-    /// Locks the directory for the agent `instance` of this process. A missing directory is made
-    /// with mode 0700.
+    /// Locks `dir` and records the process ID and `instance` in the lock file. A missing directory
+    /// is created with mode 0700.
     ///
     /// # Errors
-    /// [`StateLockError`].
+    /// Returns a [`StateLockError`] if another agent holds the lock, or on an I/O error.
     pub fn take(dir: &Path, instance: u64) -> Result<Self, StateLockError> {
         let path = dir.join(FILE);
         let disk = |source| StateLockError::Disk { path: path.clone(), source };
@@ -67,7 +68,7 @@ impl StateLock {
         Ok(Self { _file: file })
     }
 
-    /// The instance id of the agent that uses the directory, or used it last.
+    /// Returns the instance ID of the agent that holds the lock, or held it last.
     pub fn instance(dir: &Path) -> Option<u64> {
         word(dir, 1)?.parse().ok()
     }
@@ -83,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_agent_is_refused_by_the_name_of_the_first_until_that_has_ended() {
+    fn second_agent_is_rejected_until_lock_is_released() {
         let dir = tempfile::tempdir().unwrap();
         let state = dir.path().join("state");
         let first = StateLock::take(&state, 1).unwrap();

@@ -1,5 +1,5 @@
-//! What the running agent says of itself, for the machine's screen: a small file in its state
-//! directory that is replaced when something changes.
+//! The agent's status for the local console, stored in a small file in the state directory that is
+//! replaced on every change.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,28 +11,28 @@ use crate::clock::unix_ms;
 
 const FILE: &str = "status.json";
 
-/// The machine's progress, in words.
+/// The human-readable status of the agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Status {
-    /// Fingerprint of the machine's key, which an operator compares.
+    /// The fingerprint of the machine's key, which a user verifies before approval.
     pub key: String,
-    /// The servers that it was told of.
+    /// The configured server addresses.
     pub servers: Vec<String>,
-    /// Cluster and name that the fleet gave it; empty before.
+    /// The assigned cluster. Empty until the fleet assigns one.
     pub cluster: String,
-    /// See `cluster`.
+    /// The assigned node name. Empty until the fleet assigns one.
     pub node: String,
-    /// A phase of the fleet, or what the agent does before it has one.
+    /// The node's phase from the server, or the agent's own activity before it has received one.
     pub phase: String,
-    /// What it waits for, as a sentence.
+    /// A message that explains what the agent is waiting for.
     pub message: String,
-    /// Since when the phase is this one, milliseconds since the Unix epoch.
+    /// The time of the last phase change, in milliseconds since the Unix epoch.
     pub since_ms: u64,
 }
 
 impl Status {
-    /// What the agent that uses this state directory said last; `None` if there was none.
+    /// Reads the last status written to `state_dir`. Returns `None` if it is missing or invalid.
     pub fn read(state_dir: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(state_dir.join(FILE)).ok()?).ok()
     }
@@ -41,7 +41,7 @@ impl Status {
 /// The status file and its current content. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StatusFile {
-    /// `None` in a rehearsal of many machines, where nobody reads the file.
+    /// The file's path, or `None` when simulating many machines, where the file is not needed.
     path: Option<PathBuf>,
     now: Arc<Mutex<Status>>,
 }
@@ -51,7 +51,8 @@ impl StatusFile {
         Self { path: Some(state_dir.join(FILE)), now: Arc::default() }
     }
 
-    /// Changes the status. A failed write only leaves the screen out of date.
+    /// Updates the status and writes it if it has changed. A failed write only leaves the console
+    /// out of date.
     pub(crate) fn tell(&self, change: impl FnOnce(&mut Status)) {
         let Some(path) = &self.path else { return };
         let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_screen_shows_what_was_said_last_and_since_when() {
+    fn status_is_persisted_and_keeps_phase_start_time() {
         let dir = tempfile::tempdir().unwrap();
         let file = StatusFile::in_dir(dir.path());
         assert_eq!(Status::read(dir.path()), None);

@@ -1,9 +1,9 @@
-//! Where servers are.
+//! Parsing and formatting of server addresses.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// Port of the enrolment listener, taken where none is given.
+/// The default port of the enrolment listener.
 pub const ENROLMENT_PORT: u16 = 9443;
 
 /// A server's address. Written `https://host:port`, `host:port` or `host`; `host` may be a name, an
@@ -15,18 +15,18 @@ pub struct ServerUrl {
 }
 
 impl ServerUrl {
-    /// Name or address, without brackets.
+    /// Returns the host name or IP address, without brackets.
     pub fn host(&self) -> &str {
         self.host.trim_start_matches('[').trim_end_matches(']')
     }
 
-    /// The same host at another port.
+    /// Returns the same host with a different port.
     #[must_use]
     pub fn with_port(&self, port: u16) -> Self {
         Self { host: self.host.clone(), port }
     }
 
-    /// `host:port`, as TCP and HTTP take it.
+    /// Returns the address as `host:port`.
     pub fn authority(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
@@ -38,7 +38,7 @@ impl fmt::Display for ServerUrl {
     }
 }
 
-/// Why a text is no server's address.
+/// An error while parsing a server address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("\"{text}\" is not a server's address: {why}; write it as https://boot.example:9443")]
 pub struct UrlError {
@@ -56,7 +56,7 @@ impl FromStr for ServerUrl {
         }
         let rest = text.strip_prefix("https://").unwrap_or(text).trim_end_matches('/');
         let (host, port) = match rest.rsplit_once(':') {
-            // The colons of a bare IPv6 address are not before a port.
+            // In an IPv6 address without brackets, the last colon does not separate a port.
             Some((host, _)) if host.contains(':') && !rest.starts_with('[') => {
                 return Err(error("put an IPv6 address in brackets"));
             }
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_forms_that_people_write_are_understood() {
+    fn supported_address_forms_are_parsed() {
         for (text, url) in [
             ("https://boot.prod:9443", "https://boot.prod:9443"),
             ("10.0.0.5:9500", "https://10.0.0.5:9500"),
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused() {
+    fn invalid_addresses_are_rejected() {
         for text in ["", "http://a", "a:b", "a:99999", "a:0", "2001:db8::1", "a b", "https://", "a/b"] {
             assert!(text.parse::<ServerUrl>().is_err(), "{text}");
         }

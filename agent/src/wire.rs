@@ -12,31 +12,31 @@ use crate::instruction::{FileToLay, Instruction, Key, Payload, Step};
 use crate::lasting_key::Proof;
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report};
 
-/// Why a message of a server cannot be used. All of these mean that the server is newer than the
-/// agent, or broken.
+/// An error while converting a server message. It means that the server is newer than the agent, or
+/// faulty.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// A kind that this agent does not know.
+    /// A step has a job kind that this agent does not support.
     #[error("step \"{step}\" asks for kind {kind:?}, which this agent does not know; a newer agent may")]
     UnknownKind {
-        /// The step that can't be read.
+        /// The step's ID.
         step: String,
-        /// Its word.
+        /// The name of the unknown job kind.
         kind: String,
     },
-    /// The payload is not for this machine, attempt and step.
+    /// The payload could not be decrypted for this machine, attempt and step.
     #[error("the payload is not for this machine and step, or was altered")]
     Sealed,
-    /// The payload makes no sense.
+    /// The decrypted payload is invalid.
     #[error("the payload makes no sense: {0}")]
     Payload(String),
 }
 
-/// An instruction.
+/// Converts a protobuf instruction to the agent's own type.
 ///
 /// # Errors
-/// [`WireError::UnknownKind`]. The whole instruction is refused: leaving a step out would change
-/// the order of the others.
+/// Returns [`WireError::UnknownKind`] if any step has an unknown kind. The whole instruction is
+/// rejected, because skipping a step would run the others out of order.
 pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError> {
     let phase = message.phase();
     Ok(Instruction {
@@ -70,10 +70,11 @@ fn step(message: join::Step) -> Result<Step, WireError> {
     })
 }
 
-/// Opens a step's payload with this machine's sealing key.
+/// Decrypts and validates a step's payload with this machine's sealing key.
 ///
 /// # Errors
-/// [`WireError::Sealed`] or [`WireError::Payload`].
+/// Returns [`WireError::Sealed`] if decryption fails, or [`WireError::Payload`] if the content is
+/// invalid.
 pub fn payload(
     sealed: &SealedToNode,
     key: &SealingPrivateKey,
@@ -102,11 +103,11 @@ fn opened(message: join::StepPayload) -> Result<Payload, WireError> {
     })
 }
 
-/// The folders that a payload may write to: kubeadm's, and Muster's for the files of one join.
+/// The directories that a payload may write to: kubeadm's, and Muster's for temporary join files.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes/", "/run/muster/"];
 
 fn file(message: join::File) -> Result<FileToLay, WireError> {
-    // Wiped even when the path is refused.
+    // Wrap the content first, so that it is zeroed even if the file is rejected.
     let content = Zeroizing::new(message.content);
     if message.mode > 0o777 {
         return Err(WireError::Payload(format!("{} has mode {:o}", message.path, message.mode)));
@@ -127,7 +128,7 @@ fn path(path: String) -> Result<String, WireError> {
     if good { Ok(path) } else { Err(WireError::Payload(format!("{path:?} is no absolute path of a file"))) }
 }
 
-/// A report.
+/// Converts a job report to its protobuf message.
 pub fn report(report: Report) -> join::Report {
     let mut message = join::Report {
         sequence: report.sequence,
@@ -186,7 +187,7 @@ fn node(node: NodeObservation) -> join::NodeObservation {
     }
 }
 
-/// The proof that this machine holds a token.
+/// Converts a proof of token possession to its protobuf message.
 pub fn token_proof(proof: TokenProof) -> enrolment::TokenProof {
     let TokenProof { id, public_key, signature } = proof;
     enrolment::TokenProof { id, public_key, signature }

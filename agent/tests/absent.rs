@@ -1,17 +1,18 @@
-//! What must not be in the agent, however it might come in.
+//! Checks that the agent does not depend on server-side crates, directly or transitively.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use toml::Value;
 
-// Cryptography is not among them: Cargo.lock names what features could bring in, and cargo-deny
-// looks at what they do.
-/// Each would make the agent large, or give it powers that belong to servers.
+// Cryptography crates are checked by cargo-deny instead, because Cargo.lock also lists dependencies
+// of disabled features.
+/// Forbidden dependencies. Each would enlarge the agent or give it capabilities that belong to
+/// servers.
 const ABSENT: &[&str] = &["kube", "k8s-openapi", "openraft", "sled", "muster-server", "muster-state"];
 
 #[test]
-fn the_agent_depends_on_no_kubernetes_client_no_raft_and_no_store() {
+fn agent_has_no_kubernetes_raft_or_storage_dependency() {
     let lock = Path::new(env!("CARGO_MANIFEST_DIR")).join("../Cargo.lock");
     let lock: Value = toml::from_str(&std::fs::read_to_string(lock).unwrap()).unwrap();
     let mut needs = BTreeMap::<&str, BTreeSet<&str>>::new();

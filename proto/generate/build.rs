@@ -1,7 +1,8 @@
-//! Compiles the .proto files with protox: pure Rust, no protoc on the machine. `tests/generated.rs`
-//! compares the result with what is committed.
+//! Compiles the .proto files with protox, so that protoc is not needed. `tests/generated.rs`
+//! compares the result with the committed code.
 //!
-//! This is a build script so that the features of these packages do not reach the programs.
+//! This is a build script so that the generators' Cargo features are not enabled in the shipped
+//! binaries.
 
 use std::{env, error::Error, path::PathBuf};
 
@@ -13,7 +14,7 @@ const FILES: [&str; 5] = [
     "etcd/members.proto",
 ];
 
-/// Messages that carry a secret, or what may be one: their `Debug` is written by hand in
+/// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
 const SECRET: [&str; 15] = [
     ".muster.enrolment.v1.Proof",

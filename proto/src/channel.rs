@@ -1,5 +1,5 @@
-//! gRPC channels over connections that the caller makes. Streams and futures are boxed here, so
-//! that tonic's client transport is compiled once and not for each caller.
+//! gRPC channels over caller-supplied connections. Streams and futures are boxed so that tonic's
+//! client transport is compiled once instead of once per caller.
 
 use std::io;
 use std::pin::Pin;
@@ -10,16 +10,16 @@ use tonic::transport::{Channel, Endpoint, Error, Uri};
 use tower::util::BoxService;
 use tower::{ServiceExt as _, service_fn};
 
-/// A connection to a server, after TLS if there is any.
+/// A byte stream to a server, with any TLS already established.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin + 'static> Stream for S {}
 
-/// Makes a connection whenever the channel needs one.
+/// A factory for the connections of a gRPC channel.
 pub struct Connector(BoxService<Uri, TokioIo<Box<dyn Stream>>, io::Error>);
 
 impl Connector {
-    /// Calls `dial` for each connection.
+    /// Creates a connector that calls `dial` for each new connection.
     pub fn new<S: Stream, F>(dial: impl FnMut(Uri) -> F + Send + 'static) -> Self
     where
         F: Future<Output = io::Result<S>> + Send + 'static,
@@ -28,8 +28,8 @@ impl Connector {
         Self(BoxService::new(service_fn(dial).map_response(boxed)))
     }
 
-    /// Has this one connection and never makes another, so that nothing reconnects unnoticed. Calls
-    /// after its end fail with the text `ended`.
+    /// Creates a connector that uses `stream` and never reconnects. Once the stream has closed,
+    /// calls fail with the message `ended`.
     pub fn once(stream: impl Stream, ended: &'static str) -> Self {
         Self::once_boxed(Some(Box::new(stream)), ended)
     }
@@ -41,12 +41,13 @@ impl Connector {
         })))
     }
 
-    /// Connects now. Fails if there is no connection, or no HTTP/2 on it.
+    /// Creates a channel and connects immediately. Fails if the connection or the HTTP/2 handshake
+    /// fails.
     pub fn connect(self, endpoint: Endpoint) -> Pin<Box<dyn Future<Output = Result<Channel, Error>> + Send>> {
         Box::pin(async move { endpoint.connect_with_connector(self.0).await })
     }
 
-    /// Connects with the first call.
+    /// Creates a channel that connects on its first call.
     #[must_use]
     pub fn connect_lazy(self, endpoint: &Endpoint) -> Channel {
         endpoint.connect_with_connector_lazy(self.0)

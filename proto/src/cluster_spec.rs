@@ -1,5 +1,5 @@
-//! The message that holds a cluster's spec as JSON text. In its own JSON form the spec appears as
-//! an object, not as a string.
+//! Conversions for the `ClusterSpec` message, which holds the spec as a JSON string. The message's
+//! own JSON form is the spec object, not a string.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 use serde_json::Value;

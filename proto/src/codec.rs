@@ -6,15 +6,16 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// Initial size of a call's buffer for sending; it doubles as needed. tonic's default of 8 KiB
-/// would be held in both directions for every idle agent stream.
+/// The initial size of a call's send buffer, which doubles as needed. With tonic's default, every
+/// idle agent stream would hold 8 KiB in each direction.
 const SEND_BYTES: usize = 512;
-/// The same for receiving. It grows to the size of a message in one step.
+/// The initial size of a call's receive buffer, which grows to the message size in one step.
 const RECEIVE_BYTES: usize = 64;
-/// Bytes of messages that are sent in one piece if they wait together; tonic's own default.
+/// The maximum number of bytes of queued messages that are batched into one write. This is tonic's
+/// default.
 const PIECE_BYTES: usize = 32 * 1024;
 
-/// What generated clients and servers encode and decode with.
+/// The codec used by the generated clients and servers.
 #[derive(Clone, Debug)]
 pub struct SmallBuffers<T, U>(PhantomData<(T, U)>);
 

@@ -6,7 +6,7 @@ use muster_cluster::etcd::{MemberReport, MemberStatus};
 use crate::etcd::{Member, StatusResponse};
 
 impl StatusResponse {
-    /// Returns the ID of the member that answered.
+    /// Returns the ID of the responding member.
     #[must_use]
     pub fn member_id(&self) -> Option<u64> {
         Some(self.header?.member_id)
@@ -14,14 +14,14 @@ impl StatusResponse {
 }
 
 impl Member {
-    /// Combines a listed member with its status. The status is ignored if another member gave it,
-    /// which may have taken over the address.
+    /// Combines a listed member with its status. The status is ignored if it came from a different
+    /// member, which may have taken over the address.
     #[must_use]
     pub fn into_report(self, status: Option<&StatusResponse>) -> MemberReport {
         let status = status.filter(|status| status.member_id() == Some(self.id)).map(|status| MemberStatus {
             version: word(&status.version),
             has_leader: status.leader != 0,
-            // An alarm reads `memberID:1 alarm:NOSPACE `.
+            // Alarms have the form `memberID:1 alarm:NOSPACE `.
             alarms: status.errors.iter().filter_map(|it| Some(word(it.split_once("alarm:")?.1.trim()))).collect(),
             db_bytes: status.db_size.try_into().unwrap_or_default(),
             quota_bytes: status.db_size_quota.try_into().unwrap_or_default(),

@@ -1,5 +1,5 @@
-//! Messages with one field, `string json = 1`, that hold a serde type of `muster-cluster`. The JSON
-//! is parsed once, when the message is decoded. With `-o json` it is the object itself.
+//! Protobuf messages whose only field, `string json = 1`, holds a serde type from `muster-cluster`.
+//! The JSON is parsed once, when the message is decoded. `-o json` prints the object itself.
 
 use std::ops::{Deref, DerefMut};
 
@@ -8,23 +8,23 @@ use prost::encoding::{DecodeContext, WireType, skip_field, string};
 use prost::{DecodeError, Message};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// Number of the one field.
+/// The field number of `json`.
 const FIELD: u32 = 1;
 
-/// A value as a message. Decoding passes over fields that this program does not know: the sender
+/// Wraps a serde value as a protobuf message. Decoding ignores unknown fields, because the sender
 /// may be newer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Json<T>(pub T);
 
-/// `muster.enrolment.v1.Facts`.
+/// The `muster.enrolment.v1.Facts` message.
 pub type FactsJson = Json<muster_cluster::Facts>;
-/// `muster.join.v1.Preflight`.
+/// The `muster.join.v1.Preflight` message.
 pub type PreflightJson = Json<muster_cluster::Preflight>;
 
 impl<T: Serialize> Json<T> {
     fn text(&self) -> String {
-        // These types hold texts, numbers, lists and maps with texts as keys: all of that is JSON.
+        // Cannot fail: these types contain only strings, numbers, lists and string-keyed maps.
         serde_json::to_string(&self.0).unwrap_or_default()
     }
 }
@@ -67,7 +67,7 @@ impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T
         }
         let mut text = String::new();
         string::merge(wire_type, &mut text, buf, context)?;
-        // serde's own words would repeat the sender's text.
+        // Discard serde's error message, which would echo untrusted input.
         self.0 = muster_cluster::json::from_newer(&text).map_err(|_| DecodeError::new("JSON of another form"))?;
         Ok(())
     }

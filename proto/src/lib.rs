@@ -1,9 +1,18 @@
-//! Wire contracts of Muster and the code generated from them. There is no logic here: conversions
-//! to and from the domain live in the server's `api/wire` and in the agent's `wire`.
+//! Muster's gRPC APIs and the Rust code generated from them.
 //!
-//! JSON of these messages (`-o json`) is protobuf's canonical mapping.
+//! - [`enrolment`] issues certificates to new machines and servers.
+//! - [`join`] carries instructions to agents and reports back to servers.
+//! - [`admin`] is the API used by the CLI and dashboard.
+//! - [`internal`] is the private API between servers.
+//! - [`etcd`] is the subset of etcd's API that Muster calls.
 //!
-//! The files in `generated` are made by `proto/generate`; CONTRIBUTING.md says how.
+//! [`Connector`] builds a channel over a caller-supplied connection, and [`tunnel`] carries a TCP
+//! connection over a call. Conversions to and from domain types live in the server's `api/wire` and
+//! the agent's `wire` modules. The JSON form of the messages (`-o json`) is protobuf's canonical
+//! mapping.
+//!
+//! `proto/generate` produces the files in `generated`. See CONTRIBUTING.md for how to regenerate
+//! them.
 
 mod channel;
 mod cluster_spec;
@@ -16,7 +25,7 @@ pub mod tunnel;
 
 pub use json::{FactsJson, Json, PreflightJson};
 
-/// A machine without identity: prove, send a CSR, receive a certificate.
+/// The enrolment API, with which a new machine authenticates and obtains a certificate.
 pub mod enrolment {
     /// Version 1.
     pub mod v1 {
@@ -25,7 +34,7 @@ pub mod enrolment {
     }
 }
 
-/// A node with identity: one stream, instructions down, reports up; renewal.
+/// The API for enrolled nodes: instructions, reports and certificate renewal.
 pub mod join {
     /// Version 1.
     #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
@@ -35,7 +44,7 @@ pub mod join {
     }
 }
 
-/// Operators: clusters, pools, nodes, tokens, permits, events.
+/// The administration API: clusters, pools, nodes, tokens, permits and events.
 pub mod admin {
     /// Version 1.
     #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
@@ -45,9 +54,9 @@ pub mod admin {
     }
 }
 
-/// What only servers say, and only to each other.
+/// Private APIs between servers.
 pub mod internal {
-    /// Raft and what goes with it.
+    /// Raft messages and other peer requests.
     pub mod raft {
         /// Version 1.
         pub mod v1 {
@@ -56,13 +65,12 @@ pub mod internal {
     }
 }
 
-/// What Muster uses of etcd's own API (`etcdserverpb`): members listed and taken out, and the
-/// health of each.
+/// The subset of etcd's API (`etcdserverpb`) that Muster uses: membership, status and snapshots.
 pub mod etcd {
     include!("generated/zz_generated.etcdserverpb.rs");
 }
 
-/// Serialized `FileDescriptorSet` of all of the above, for reflection and for the access table's
+/// The serialized `FileDescriptorSet` of all APIs, used for reflection and by the access table's
 /// tests.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/zz_generated.muster.bin");
 

@@ -1,4 +1,5 @@
-//! `Debug` of the messages that carry secrets: their name and nothing of their content.
+//! Redacted `Debug` implementations for messages that contain secrets. They print only the type
+//! name.
 
 use std::fmt::{Debug, Formatter, Result};
 

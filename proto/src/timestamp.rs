@@ -1,16 +1,16 @@
-//! `google.protobuf.Timestamp` with its JSON form. pbjson-types has the same, but it runs a code
-//! generator in every build.
+//! `google.protobuf.Timestamp` with its JSON mapping. pbjson-types provides the same type, but runs
+//! a code generator in every build.
 
 use chrono::DateTime;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
-/// A point in time. Its JSON is a text of RFC 3339, in UTC.
+/// A point in time. Its JSON form is an RFC 3339 string in UTC.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]
 pub struct Timestamp {
-    /// Seconds since 1970.
+    /// Seconds since the Unix epoch.
     #[prost(int64, tag = "1")]
     pub seconds: i64,
-    /// Nanoseconds after them, from 0 to 999,999,999.
+    /// The fraction of a second in nanoseconds, from 0 to 999,999,999.
     #[prost(int32, tag = "2")]
     pub nanos: i32,
 }

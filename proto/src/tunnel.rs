@@ -1,5 +1,5 @@
-//! Both ends of a `Tunnel` call, which carries one TCP connection between a server and a service of
-//! a control plane.
+//! Both ends of a `Tunnel` call, which carries one TCP connection between a server and a service on
+//! a control plane node.
 
 use std::pin::Pin;
 
@@ -9,23 +9,23 @@ use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
 
 use crate::join::v1::{TunnelFrame, TunnelOpened, TunnelTarget, tunnel_frame::Frame};
 
-/// The most payload bytes in one frame: one TLS record.
+/// The maximum payload of a frame, which is the size of one TLS record.
 const FRAME_BYTES: usize = 16 * 1024;
-/// The most frames that wait to be sent.
+/// The maximum number of frames queued for sending.
 const QUEUED_FRAMES: usize = 4;
 
-/// One end of a call. Dropping it ends the call.
+/// One end of a `Tunnel` call. Dropping it ends the call.
 pub struct Tunnel {
     outgoing: mpsc::Sender<TunnelFrame>,
     incoming: Pin<Box<dyn Stream<Item = TunnelFrame> + Send>>,
 }
 
-/// Why a tunnel did not open.
+/// The error returned when a tunnel cannot be opened.
 #[derive(Debug, PartialEq, Eq)]
 pub enum OpenError {
-    /// The call ended, which says nothing about the target.
+    /// The call ended, so the target's reachability is unknown.
     Closed,
-    /// The agent could not connect to the target, for this reason. The text is not trusted.
+    /// The agent could not connect to the target. Contains the agent's untrusted error message.
     Target(String),
 }
 
@@ -54,7 +54,7 @@ impl Tunnel {
     /// Asks the agent to connect to `target`.
     ///
     /// # Errors
-    /// [`OpenError`].
+    /// Returns an [`OpenError`] if the call ends or the agent cannot connect.
     pub async fn open(&mut self, target: TunnelTarget) -> Result<(), OpenError> {
         send(&self.outgoing, Frame::Open(target.into())).await.ok_or(OpenError::Closed)?;
         match self.next().await {
@@ -64,7 +64,7 @@ impl Tunnel {
         }
     }
 
-    /// Waits until the server names a target. Returns `None` if the call ends first.
+    /// Waits until the server requests a target. Returns `None` if the call ends first.
     pub async fn requested(&mut self) -> Option<TunnelTarget> {
         let Frame::Open(target) = self.next().await? else { return None };
         Some(target.try_into().unwrap_or(TunnelTarget::Unspecified))

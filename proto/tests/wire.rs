@@ -1,8 +1,8 @@
-//! Programs of two revisions speak to each other. So a field keeps its number and its type for
-//! ever, and a call what it takes and gives.
+//! Wire compatibility tests. Different Muster versions must interoperate, so field numbers, field
+//! types and RPC signatures must never change.
 //!
-//! `wire.txt` has all of them. `MUSTER_BLESS=1` adds what is new; what is gone or means something
-//! else now stays red.
+//! `wire.txt` lists all of them. `MUSTER_BLESS=1` records additions. Removals and changes always
+//! fail.
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
@@ -24,7 +24,7 @@ fn of_message(place: &str, of: &DescriptorProto, all: &mut BTreeSet<String>) {
     of.enum_type.iter().for_each(|one| of_enum(&place, one, all));
 }
 
-/// All fields, variants and calls, one a line.
+/// Returns one line for each field, enum value and RPC.
 fn contracts() -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     let files = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).expect("our own descriptors");
@@ -45,7 +45,7 @@ fn contracts() -> BTreeSet<String> {
 }
 
 #[test]
-fn what_programs_say_to_each_other_keeps_its_meaning() {
+fn wire_format_is_backward_compatible() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/wire.txt");
     let (now, kept) = (contracts(), fs::read_to_string(&path).unwrap_or_default());
     let kept: BTreeSet<String> = kept.lines().map(str::to_owned).collect();
@@ -61,7 +61,7 @@ fn what_programs_say_to_each_other_keeps_its_meaning() {
 }
 
 #[test]
-fn a_timestamp_has_the_bytes_and_the_json_of_protobuf() {
+fn timestamp_matches_protobuf_encoding_and_json() {
     let (seconds, nanos) = (1_795_348_800, 250_000_000);
     let time = Timestamp { seconds, nanos };
     assert_eq!(time.encode_to_vec(), prost_types::Timestamp { seconds, nanos }.encode_to_vec());
@@ -78,7 +78,8 @@ fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }
 
-/// A statement as any protobuf library writes it: field 5 is a message, whose field 1 is the JSON.
+/// Encodes a statement as any protobuf library would: field 5 is a message whose field 1 is the
+/// JSON.
 fn statement_with(facts: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     prost::encoding::message::encode(5, &facts.to_owned(), &mut bytes);
@@ -86,7 +87,7 @@ fn statement_with(facts: &str) -> Vec<u8> {
 }
 
 #[test]
-fn facts_travel_as_json_and_one_that_is_not_known_is_passed_over() {
+fn facts_encode_as_json_and_ignore_unknown_fields() {
     use muster_proto::enrolment::v1::Statement;
     let newer = statement_with(r#"{"uuid":"7a0f","numberOfMoons":[2]}"#);
     let statement = Statement::decode(newer.as_slice()).unwrap();

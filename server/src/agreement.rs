@@ -1,16 +1,16 @@
-//! Detects diverged replicas. At the end of each window of the log, every voter proposes its state
-//! hash, and the state counts them. A server that differs from the majority stops within a second,
-//! even the leader.
+//! Detects diverged replicas. At the end of each window of log entries, every voter proposes its
+//! state hash, and the state machine tallies the hashes. A server whose hash differs from the
+//! majority's exits within 1 second, even if it is the leader.
 //!
-//! Such a server may hold corrupt state, in memory or in a snapshot. It ends as after a disk
-//! failure: no more responses and no final snapshot. After a restart it rebuilds its state from
-//! disk. If that is wrong too, the next window ends it again.
+//! Such a server may hold corrupt state, in memory or in a Raft snapshot. It exits as after a disk
+//! failure: it sends no more responses and takes no final snapshot. On restart it rebuilds its
+//! state from disk. If that state is also wrong, it exits again after the next window.
 //!
-//! If no majority agrees, no server is known to be right. All voters then stop once, so that
-//! nothing is decided on a state that may be wrong. After a restart they compare again.
+//! If no hash has a majority, no replica is known to be correct. All voters then exit once, so that
+//! no decision is based on possibly corrupt state. They compare again after restarting.
 //!
-//! Absent on purpose: repairs. A divergence has a cause, and a person needs the error message to
-//! find it.
+//! Divergence is deliberately not repaired automatically: an administrator needs the error message
+//! to find its cause.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -24,10 +24,11 @@ use tokio::time::timeout;
 
 use crate::ledger::{Checkpoint, Ledger, Stopped};
 
-/// How long a server that is known to be wrong may take to say so, before it stops.
+/// Timeout for a diverged server to report its hash before it exits.
 const REPORT_WITHIN: Duration = Duration::from_secs(1);
 
-/// Compares until it ends the process. Begin it when the state here is up to date.
+/// Compares this server's state hashes with the voters' and exits the process on divergence. Call
+/// only after the local state has caught up.
 pub async fn run(ledger: Ledger, server: u64) {
     let old = ledger.read(disputes);
     tokio::select! {
@@ -39,8 +40,8 @@ pub async fn run(ledger: Ledger, server: u64) {
     }
 }
 
-/// Reports this server's wrong hash if the others have decided without it, as they do while it
-/// lags. Otherwise no event would say why it has stopped.
+/// Reports this server's diverged hash if the comparison was decided without it, which happens when
+/// it lags. Otherwise no event would explain why the server stopped.
 async fn report_late(ledger: &Ledger, server: u64) {
     let own = ledger.checkpoints().borrow().clone();
     let is_untold = |own: &&Checkpoint| {
@@ -48,13 +49,13 @@ async fn report_late(ledger: &Ledger, server: u64) {
         ledger.read(|state| state.comparisons.get(&own.index).is_some_and(is_wrong))
     };
     if let Some(&Checkpoint { index, digest }) = own.iter().find(is_untold) {
-        // It stops whatever becomes of this.
+        // The server exits whether or not the proposal succeeds.
         let _ = timeout(REPORT_WITHIN, ledger.propose(CompareState { server, index, seen: Digest(digest) })).await;
     }
 }
 
-/// Proposes the hash of each finished window, if this server votes. A failed proposal is not
-/// retried: the next window follows soon.
+/// Proposes the state hash of each finished window, if this server is a voter. Failed proposals are
+/// not retried, because the next window follows soon.
 async fn speak(ledger: &Ledger, server: u64) {
     let mut checkpoints = ledger.checkpoints();
     loop {
@@ -71,7 +72,7 @@ async fn speak(ledger: &Ledger, server: u64) {
     }
 }
 
-/// Waits until this server has to stop, and says why.
+/// Waits until a comparison requires this server to stop, and returns the reason.
 async fn listen(ledger: &Ledger, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
     let (mut watch, checkpoints) = (ledger.watch(|change| *change == Change::Fleet), ledger.checkpoints());
     loop {
@@ -87,8 +88,8 @@ fn disputes(state: &State) -> BTreeSet<u64> {
     state.comparisons.iter().filter(|(_, comparison)| comparison.disputed).map(|(index, _)| *index).collect()
 }
 
-/// Why this server has to stop, if it does. `own` holds its current hashes, not those it reported
-/// before a restart.
+/// Returns the reason this server must stop, if any. `own` holds its current hashes, not those it
+/// reported before a restart.
 fn verdict(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
     let wrong = own.iter().find(|own| {
         let comparison = state.comparisons.get(&own.index);

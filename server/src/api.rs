@@ -1,4 +1,7 @@
-//! tonic services: parse, call, render. Nothing is decided here.
+//! The server's gRPC services and listeners.
+//!
+//! Handlers parse a request, call an operation and render the response. They contain no business
+//! logic.
 
 pub mod access;
 pub mod admin;

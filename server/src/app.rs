@@ -1,4 +1,5 @@
-//! The composition root: the only module that sees all others.
+//! Server startup and shutdown. This is the composition root, and the only module that depends on
+//! all others.
 
 mod certificate;
 mod first_context;
@@ -54,37 +55,37 @@ use unlock::Unlocked;
 pub use first_context::FirstContext;
 pub use sockets::Sockets;
 
-/// How long to wait for the log to become ready. A sole voter is elected within a second, but
-/// replaying a long log takes longer. With several servers, this is the interval of the warning
-/// that no leader exists yet.
+/// The timeout for the Raft log to become ready. A sole voter is elected within a second, but
+/// replaying a long log takes longer. With several servers, this is the interval between warnings
+/// that there is no leader yet.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// How often this host's operator credentials are checked. It reads a few small files.
+/// The interval between checks of this host's user credentials. Each check reads a few small files.
 const OPERATOR_EVERY: Duration = Duration::from_secs(10);
-/// How long streams may take to end before the process does.
+/// The grace period for streams to end at shutdown.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The start of the status that a sealed server reports to systemd; the reason follows.
+/// The prefix of the status that a sealed server reports to systemd. The reason follows it.
 pub const SEALED_STATUS: &str = "Sealed: ";
 
-/// Callbacks for the stages of a server's start.
+/// Callbacks for the stages of server startup.
 pub trait Progress: Send + Sync {
-    /// A key file was made by a first start.
+    /// Called when the first start has created a seal key file.
     fn key_made(&self, path: &std::path::Path);
-    /// The server is sealed, and why.
+    /// Called with the reason when the server is sealed.
     fn sealed(&self, why: &str);
-    /// The server serves.
+    /// Called when the server starts serving.
     fn serving(&self, server: &Server);
-    /// Lets a voter keep this host's operator credentials valid. Called when the server begins to
-    /// serve, and periodically after that.
+    /// Called on a voter to keep this host's user credentials valid: once when it starts serving,
+    /// and then periodically.
     fn operator(&self, context: &FirstContext<'_>);
 }
 
-/// Runs a server until shutdown, stage by stage: own identity, log, fleet, peers, listeners, and
-/// what only runs while it serves.
+/// Runs a server until shutdown. Startup proceeds in stages: identity, Raft log, fleet, peers,
+/// listeners and background tasks.
 ///
 /// # Errors
-/// A data directory that can't be used, a port that is taken, a log that can't be trusted, a fleet
-/// that does not take this server (any more).
+/// Fails if the data directory is unusable, a port is in use, the log is corrupt, or the fleet
+/// rejects or has removed this server.
 pub async fn serve(
     config: Config,
     sockets: Sockets,
@@ -99,7 +100,7 @@ pub async fn serve(
     let Sockets { enrolment, nodes, operators, peers, http, discovery, dashboard } = sockets;
     let (stage, sessions, tasks) = (Stage::starting(), Sessions::default(), TaskTracker::new());
     let (boot, work) = (BootPages::default(), WorkThreads::start(sessions.clone()).context("starting threads")?);
-    // A thousand machines may fetch their agent here at once.
+    // Serve HTTP on the work threads, because 1,000 machines may download the agent at once.
     let entered = work.enter();
     tasks.spawn(web::serve(http, health.clone(), metrics, boot.clone().router(), shutdown.clone()));
     drop(entered);
@@ -107,7 +108,8 @@ pub async fn serve(
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(observing));
     let id = start.server();
     let unlocked = tokio::select! {
-        // Polled first, so that the stand-in never answers if the key is available.
+        // Poll this first, so that the placeholder listener never answers if the seal key is
+        // available.
         biased;
         unlocked = unlock::wait(&config, start, progress, &stage) => unlocked?,
         () = shutdown.cancelled() => return Ok(()),
@@ -136,8 +138,8 @@ pub async fn serve(
     outcome
 }
 
-/// Determines this server's fleet and identity. The very first start founds the fleet. A member
-/// reads them from its disk, without needing other servers.
+/// Determines this server's fleet and identity. The first start creates a new fleet. An existing
+/// member reads both from disk, without contacting other servers.
 async fn own_place(
     config: &Config,
     group: &Group,
@@ -215,13 +217,13 @@ fn places(config: &Config) -> UrlSettings {
     }
 }
 
-/// Loads the operator's own certificate for that config section. An unusable one stops the start,
-/// because it would otherwise be noticed too late.
+/// Loads the user-supplied web certificate of a config section. An unusable certificate fails
+/// startup, so that the problem is noticed early.
 fn web_certificate(section: &'static str, https: &Https) -> anyhow::Result<Option<Arc<WebCertificate>>> {
     Ok(https.files().map(|files| WebCertificate::read(section, files)).transpose()?.map(Arc::new))
 }
 
-/// How operators sign in to this server's pages, if it serves them.
+/// Creates the dashboard's sign-in state, or returns `None` if the dashboard is disabled.
 fn sign_in(config: &Config) -> anyhow::Result<Option<Arc<SignIn>>> {
     let certificate = web_certificate("dashboard", &config.dashboard)?;
     let place = config.dashboard.authority(&config.server).zip(certificate);
@@ -243,7 +245,7 @@ struct Running {
 }
 
 impl Running {
-    /// Meets the other servers, waits until the state is up to date, and serves until it is
+    /// Connects to the peers, waits until the state has caught up, and serves until the future is
     /// dropped.
     async fn run(
         &self,
@@ -251,14 +253,14 @@ impl Running {
         sockets: listeners::Sockets,
         progress: &dyn Progress,
     ) -> anyhow::Result<()> {
-        // Load the keys from the local state first: a voter whose certificate expired while it was
-        // down can renew it by itself.
+        // Load the keys from the local state first, so that a voter whose certificate expired while
+        // it was down can renew it locally.
         follow::take_keys(&self.server, &self.own);
         let listeners::Sockets { machines, operators, discovery, dashboard } = sockets;
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
-        // Started first, so that operators can ask which servers this one waits for. Their other
-        // calls wait until it serves.
+        // Start this listener first, so that users can see which servers this one is waiting for.
+        // Their other calls block until it is serving.
         let serves = CancellationToken::new();
         self.listen(|| listen.to_operators(operators, &serves))?;
         let ready = async {
@@ -290,7 +292,7 @@ impl Running {
         }
     }
 
-    /// Makes sure that root on a voter's host has working operator credentials.
+    /// Ensures that root on a voter's host has working user credentials.
     async fn keep_operator(&self, progress: &dyn Progress) {
         if let Some(context) = FirstContext::of(&self.server) {
             progress.operator(&context);
@@ -298,13 +300,13 @@ impl Running {
         }
     }
 
-    /// Runs a task until shutdown, on the threads for work.
+    /// Spawns a task on the work threads and cancels it at shutdown.
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let _entered = self.work.enter();
         self.tasks.spawn(self.shutdown.clone().run_until_cancelled_owned(task.boxed()));
     }
 
-    /// Starts a listener for clients on the threads for work.
+    /// Starts a client listener on the work threads.
     fn listen<F: Future<Output = ()> + Send + 'static>(
         &self,
         start: impl FnOnce() -> anyhow::Result<F>,
@@ -314,8 +316,8 @@ impl Running {
         Ok(())
     }
 
-    /// Waits until there is a leader and the local state has caught up. Without a majority this
-    /// waits indefinitely; the health checks report that.
+    /// Waits until there is a leader and the local state has caught up. Without a quorum this waits
+    /// indefinitely, which the health checks report.
     async fn until_ready(&self) -> anyhow::Result<()> {
         loop {
             match self.group.consensus.wait_ready(READY_WITHIN).await {
@@ -329,7 +331,7 @@ impl Running {
         Ok(self.group.ledger.until(|change| *change == Change::Fleet, |state| state.fleet.as_ref().map(drop)).await?)
     }
 
-    /// What runs while the server serves.
+    /// Spawns the background tasks that run while the server is serving.
     fn begin_work(&self) {
         let Self { config, id, group, server, own, stop_reason, .. } = self;
         let sealing_key = Bytes(server.keyring.own().sealing.public().as_bytes().to_vec());
@@ -347,11 +349,11 @@ impl Running {
         self.spawn(kubernetes::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));
         self.spawn(agreement::run(group.ledger.clone(), *id));
-        // Not cancelled at shutdown: it first writes the remaining history.
+        // This task is not cancelled at shutdown, so that it can flush the remaining history.
         self.tasks.spawn(history::run(group.ledger.clone(), server.history.clone(), self.shutdown.clone()));
     }
 
-    /// Stops all tasks, with a grace period, and then the log.
+    /// Stops all tasks, with a grace period, and then shuts down the Raft log.
     async fn stop(self) {
         let _ = sd_notify::notify(&[sd_notify::NotifyState::Stopping]);
         self.shutdown.cancel();
@@ -363,21 +365,22 @@ impl Running {
     }
 }
 
-/// Returns why the data directory would prevent a start, if it would. Changes nothing.
+/// Returns the error with which the data directory would prevent startup, if any. Has no side
+/// effects.
 pub fn refusal(config: &Config) -> Option<anyhow::Error> {
     start_mode::look(config).err()
 }
 
-/// Returns why a web certificate named in the settings would prevent a start, if it would.
+/// Returns the error with which a configured web certificate would prevent startup, if any.
 pub fn refused_certificate(config: &Config) -> Option<anyhow::Error> {
     let sections = [("discovery", &config.discovery), ("dashboard", &config.dashboard)];
     sections.into_iter().find_map(|(section, https)| web_certificate(section, https).err())
 }
 
-/// Installs the default TLS crypto provider for the whole process. Call it once, at the very start.
+/// Installs the process-wide default TLS crypto provider. Call it once at startup.
 pub fn install_crypto_provider() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
 }
 
-/// Limits of the listeners, named with their reasons where they are used.
+/// Connection limits of a listener. Each limit is explained where it is defined.
 pub use api::listener::Limits;

@@ -1,10 +1,9 @@
-//! What a machine that boots over the network asks for, over plain HTTP: agents, and the iPXE
-//! script that starts it. Nothing here is secret, and nothing that it says depends on which
-//! machines there are.
+//! Serves agent binaries and iPXE scripts over plain HTTP for network boot. The responses contain
+//! no secrets and do not depend on which machines are enrolled.
 //!
-//! The script carries the fleet's pin, which authenticates the server. The agent's binary is as
-//! trustworthy as the kernel, which arrives the same way. A download of the agent after boot can be
-//! verified: `SHA256SUMS` and `muster snippet` give its digest.
+//! The script carries the fleet's pin, which authenticates the server. The agent binary is as
+//! trustworthy as the kernel, which is fetched the same way. An agent downloaded after boot can be
+//! verified against the digest in `SHA256SUMS` or from `muster snippet`.
 
 mod script;
 
@@ -26,18 +25,17 @@ use crate::web::connection::Download;
 
 use script::{Script, ScriptQuery};
 
-/// Bytes that are read of a file at once: a machine takes them in a few packets, and a thousand
-/// machines at once need 128 MiB at most.
+/// Read buffer size for file downloads, in bytes. A chunk takes a few packets, and 1,000 concurrent
+/// downloads need at most 128 MiB.
 pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 
-/// The boot pages. They are served before the server knows its fleet, and then say that it is not
-/// ready.
+/// The HTTP endpoints for network boot. They return errors until [`BootPages::open`] is called.
 #[derive(Clone, Default)]
 pub struct BootPages(Arc<OnceLock<Server>>, Arc<OnceLock<Boot>>);
 
 impl BootPages {
-    /// Starts serving scripts and, once they are verified, files: this release's from the folder
-    /// that `settings` name, earlier ones from `kept`.
+    /// Starts serving scripts and, once they are verified, boot files. This release's files come
+    /// from the directory named in `settings`, and earlier releases' from `kept`.
     pub fn open(&self, server: &Server, settings: &Boot, kept: &std::path::Path) {
         // Only the first call has an effect.
         let _ = self.1.set(settings.clone());
@@ -54,7 +52,7 @@ impl BootPages {
         self.0.get().map(|server| server.releases.all()).unwrap_or_default()
     }
 
-    /// The pages, below `/boot/`.
+    /// Returns the router for the paths under `/boot/`.
     pub fn router(self) -> Router {
         Router::new()
             .route("/boot", get(list))
@@ -68,7 +66,7 @@ impl BootPages {
     }
 }
 
-/// A one-line error response.
+/// Builds a one-line plain-text error response.
 fn refused(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
@@ -93,7 +91,7 @@ async fn list(State(pages): State<BootPages>) -> Response {
     ([(header::CACHE_CONTROL, "no-store")], lines).into_response()
 }
 
-/// For operators as much as for machines.
+/// Error message for a server without boot files. Administrators see it too.
 const NO_FILES: &str = "this server has no files for machines that boot: its package brings them, or deploy/boot/build.sh makes them; [boot] in \
                         server.toml names their folder";
 
@@ -147,7 +145,7 @@ async fn file(
         return refused(StatusCode::NOT_FOUND, &why);
     };
     download.begins();
-    // Its error is Infallible: what goes wrong is a status.
+    // The error type is `Infallible`: failures are reported as HTTP statuses.
     match ServeFile::new(path).with_buf_chunk_size(CHUNK_BYTES).oneshot(request).await {
         Ok(answer) => answer.into_response(),
         Err(never) => match never {},

@@ -1,5 +1,5 @@
-//! The leader's planner: what the fleet needs next, as a pure function of state and time, and the
-//! task that runs it.
+//! The leader's controller: a pure planner that derives the fleet's next actions from state and
+//! time, and the task that runs it.
 
 pub mod plan;
 mod task;

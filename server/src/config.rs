@@ -1,11 +1,11 @@
-//! The server's settings: `/etc/muster/server.toml`, then the few `MUSTER_*` variables that
-//! override it.
+//! The server configuration: `/etc/muster/server.toml`, overridden by a few `MUSTER_*` environment
+//! variables.
 //!
-//! Every setting has a default, so the file may be missing or empty. A key that nothing knows is an
-//! error: a misspelt setting must not be ignored in silence. No secret is kept here; [`Seal`] only
-//! says where the seal key comes from.
+//! Every setting has a default, so the file may be missing or empty. Unknown keys are rejected so
+//! that typos are not silently ignored. The file contains no secrets; [`Seal`] only names the
+//! source of the seal key.
 //!
-//! Absent on purpose: reload while running, and layers of files. One file, read once, at the start.
+//! The configuration is read once at startup, from a single file. It is not reloaded.
 
 mod address;
 mod boot;
@@ -34,91 +34,91 @@ pub use https::Https;
 pub use snapshots::Snapshots;
 pub use span::Span;
 
-/// Where the settings are looked for when no `--config` names a file. It may be missing.
+/// The configuration file that is used without `--config`. It may be missing.
 pub const DEFAULT_FILE: &str = "/etc/muster/server.toml";
 
-/// All settings of a server.
+/// The complete configuration of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// Who this server is and where it listens.
+    /// The server's identity and listeners.
     pub server: Server,
-    /// Discovery files over HTTPS, for machines without an agent. Without a certificate, the
-    /// fleet's own is shown.
+    /// The HTTPS listener that serves discovery files to agentless machines. It uses the server's
+    /// fleet certificate unless another is configured.
     pub discovery: Https,
-    /// The fleet's pages, for browsers on other devices than the operator's. They take a
-    /// certificate of their own.
+    /// The HTTPS listener for the remote web dashboard. It requires its own certificate.
     pub dashboard: Https,
-    /// What machines fetch that boot over the network.
+    /// The network boot settings.
     pub boot: Boot,
-    /// How much disk the snapshots of etcd may take.
+    /// The disk limits for etcd snapshots.
     pub snapshots: Snapshots,
-    /// Where the seal key comes from.
+    /// The source of the seal key.
     pub seal: Seal,
-    /// What is logged and how.
+    /// The logging and tracing settings.
     pub log: Log,
-    /// The settings file, if one was named explicitly.
+    /// The configuration file, if one was named explicitly.
     #[serde(skip)]
     pub file: Option<PathBuf>,
 }
 
-/// Who this server is and where it listens.
+/// The `[server]` section: the server's identity and listeners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Server {
-    /// Its id among the fleet's servers. The fleet assigns it and the data directory stores it. If
-    /// it is set here, a start with a different id is refused.
+    /// The server ID. The fleet assigns it and the data directory stores it. If set, startup fails
+    /// unless it matches the stored ID.
     pub id: Option<NonZeroU64>,
-    /// Its log and snapshots.
+    /// The directory for the Raft log and snapshots.
     pub data_dir: PathBuf,
     /// The address that every listener binds.
     pub listen: IpAddr,
-    /// A DNS name or address under which others reach it; without one, see
-    /// [`Server::advertised_host`].
+    /// The DNS name or address at which others reach this server. See [`Server::advertised_host`]
+    /// for the default.
     pub advertise: Option<String>,
-    /// A port per listener.
+    /// The port of each listener.
     pub ports: Ports,
-    /// `HOST:PORT` of every server's enrolment listener, as printed for machines; empty: only this
-    /// one.
+    /// The `HOST:PORT` of every server's enrolment listener, as given to machines. Empty means only
+    /// this server.
     pub enrolment_urls: Vec<String>,
-    /// `HOST:PORT` of every server's node listener, as told to agents; empty: only this one.
+    /// The `HOST:PORT` of every server's node listener, as given to agents. Empty means only this
+    /// server.
     pub node_urls: Vec<String>,
-    /// `HOST:PORT` of every server's operator listener, as written into contexts; empty: only this
-    /// one.
+    /// The `HOST:PORT` of every server's operator listener, as written into contexts. Empty means
+    /// only this server.
     pub operator_urls: Vec<String>,
-    /// `HOST:PORT` of other servers' peer listeners. Needed only if all servers have moved at once:
-    /// see [`crate::peers::addresses`].
+    /// The `HOST:PORT` of other servers' peer listeners. Needed only if all servers changed address
+    /// at once; see [`crate::peers::addresses`].
     pub peer_addresses: Vec<String>,
-    /// How long a server must have kept up with the leader before it gets the data keys and its
-    /// vote.
+    /// How long a learner must keep up with the leader before it receives the data keys and becomes
+    /// a voter.
     pub promote_after: Span,
 }
 
-/// A port per listener. 0 lets the kernel choose a free one, which only tests want.
+/// The port of each listener. 0 lets the kernel choose a free port, which is useful only in tests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Ports {
-    /// Machines without an identity (TLS, server-authenticated only).
+    /// The port for enrolling machines (TLS with server authentication only).
     pub enrolment: u16,
-    /// Agents (mutual TLS).
+    /// The port for agents (mutual TLS).
     pub nodes: u16,
-    /// Operators (mutual TLS).
+    /// The port for the admin API (mutual TLS).
     pub operators: u16,
-    /// Other servers (mutual TLS).
+    /// The port for other servers (mutual TLS).
     pub peers: u16,
-    /// Health and metrics, in the clear.
+    /// The port for health checks, metrics and boot files (plain HTTP).
     pub http: u16,
 }
 
-/// Where the seal key comes from, under which the fleet's data keys are wrapped.
+/// The `[seal]` section: the source of the seal key, which wraps the fleet's data keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Seal {
     /// The kind of source.
     pub kind: SealKind,
-    /// The file that holds it. Without one: beside the data directory for `file`
-    /// ([`Config::seal_path`]); the credential named `seal-key` for `credential`; the credential
-    /// `seal-passphrase` or a question on the terminal for `passphrase`.
+    /// The file that contains the key. The default depends on `kind`: a file next to the data
+    /// directory for `file` ([`Config::seal_path`]), the `seal-key` credential for `credential`,
+    /// and the `seal-passphrase` credential or a terminal prompt for `passphrase`.
     pub path: Option<PathBuf>,
     /// The file with the previous seal key, of the same kind, during a key change. At startup the
     /// server re-wraps its keys with the current one, and logs when this file can be removed.
@@ -132,34 +132,34 @@ pub struct Seal {
 pub enum SealKind {
     /// A systemd credential (`LoadCredentialEncrypted=seal-key`).
     Credential,
-    /// A key file, mode 0600; the first start makes one if it is missing, and says so.
+    /// A key file with mode 0600. The first start creates it if it is missing, and reports that.
     #[default]
     File,
-    /// A passphrase, from a file or asked for.
+    /// A passphrase, read from a file or a prompt.
     Passphrase,
 }
 
-/// What is logged and how; always to standard error.
+/// The `[log]` section. Logs always go to standard error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Log {
-    /// For people or for machines.
+    /// The output format.
     pub format: LogFormat,
-    /// Levels per target, as in `info,muster_server::kubernetes=debug`; `MUSTER_LOG` overrides it.
-    /// openraft, the library below the log, says nothing unless it is named, as in
+    /// The log levels per target, as in `info,muster_server::kubernetes=debug`. `MUSTER_LOG`
+    /// overrides it. The Raft library, openraft, is silent unless it is named, as in
     /// `info,openraft=warn`.
     pub level: String,
-    /// The OpenTelemetry collector that gets a trace of each call, as in `http://127.0.0.1:4317`
-    /// (OTLP by gRPC, in the clear); empty: none.
+    /// The OpenTelemetry collector that receives a trace of each call, such as
+    /// `http://127.0.0.1:4317` (OTLP over plaintext gRPC). Empty disables tracing.
     pub traces: String,
 }
 
-/// The form of a log line.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
-    /// One readable line.
+    /// Human-readable text.
     #[default]
     Text,
     /// One flat JSON object per line.
@@ -178,7 +178,7 @@ impl Default for Server {
             node_urls: Vec::new(),
             operator_urls: Vec::new(),
             peer_addresses: Vec::new(),
-            // The same as Vault's default, and three times what a slow disk or a restart takes.
+            // This matches Vault's default, and is 3 times the delay of a slow disk or a restart.
             promote_after: Span::seconds(10),
         }
     }
@@ -197,11 +197,11 @@ impl Default for Log {
 }
 
 impl Config {
-    /// The effective settings: those of `file`, or of [`DEFAULT_FILE`] if it exists, overridden by
-    /// environment variables.
+    /// Loads the configuration from `file`, or from [`DEFAULT_FILE`] if it exists, and applies
+    /// environment overrides.
     ///
     /// # Errors
-    /// [`ConfigError`], which names the file, the line and the key or the variable.
+    /// Returns a [`ConfigError`] that names the file, line and key, or the environment variable.
     pub fn load(file: Option<&Path>) -> Result<Self, ConfigError> {
         let default = Path::new(DEFAULT_FILE);
         let config = match file {
@@ -225,8 +225,8 @@ impl Config {
         self.uses_seal_credential() && process_variable("CREDENTIALS_DIRECTORY").is_none()
     }
 
-    /// The command that starts a server with these settings. It starts the packaged service if this
-    /// process runs under systemd and no file was named.
+    /// Returns the command that starts a server with this configuration. It starts the packaged
+    /// service if this process runs under systemd and no file was named.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {
@@ -236,7 +236,7 @@ impl Config {
         }
     }
 
-    /// The settings that the file `path` holds.
+    /// Reads the configuration file at `path`.
     ///
     /// # Errors
     /// See [`Config::load`].
@@ -245,7 +245,7 @@ impl Config {
         Self::parse(path, &muster_common::text::read(&bytes))
     }
 
-    /// The settings that `text` holds; `file` is only named in errors.
+    /// Parses and validates `text`. `file` is used only in error messages.
     ///
     /// # Errors
     /// See [`Config::load`].
@@ -280,10 +280,10 @@ impl Config {
         Ok(config)
     }
 
-    /// Overrides these settings with the environment variables that are set and not empty.
+    /// Applies the environment variables that are set and not empty.
     ///
     /// # Errors
-    /// [`ConfigError::Variable`] for a value that does not fit.
+    /// Returns [`ConfigError::Variable`] for an invalid value.
     pub fn overridden_by(mut self, variable: impl Fn(&str) -> Option<String>) -> Result<Self, ConfigError> {
         let set = |name: &str| variable(name).filter(|value| !value.is_empty());
         let wrong = |name: &'static str, why: String| ConfigError::Variable { name, why };
@@ -305,10 +305,10 @@ impl Config {
         Ok(self)
     }
 
-    /// These settings for another data directory.
+    /// Returns this configuration with a different data directory.
     ///
     /// # Errors
-    /// [`ConfigError::Variable`] if the seal key would lie in it.
+    /// Returns [`ConfigError::Variable`] if the seal key would be inside that directory.
     pub fn with_data_dir(mut self, directory: PathBuf) -> Result<Self, ConfigError> {
         self.server.data_dir = directory;
         self.check_seal().map_err(|why| ConfigError::Variable { name: "--data-dir", why: why.to_owned() })?;
@@ -323,8 +323,8 @@ impl Config {
         Ok(())
     }
 
-    /// The key file of `kind = "file"`: the one written out, or `<data_dir>-seal/key`, beside the
-    /// data directory and never in it, so that a copy of the data does not carry its own key.
+    /// Returns the key file for `kind = "file"`: the configured path, or `<data_dir>-seal/key`. It
+    /// is never inside the data directory, so that a copy of the data does not include its key.
     pub fn seal_path(&self) -> PathBuf {
         self.seal.path.clone().unwrap_or_else(|| match self.server.data_dir.file_name() {
             Some(name) => {
@@ -332,20 +332,21 @@ impl Config {
                 beside.push("-seal");
                 self.server.data_dir.with_file_name(beside).join("key")
             }
-            // `.`, `..` or `/`: a path without a name of its own.
+            // The path has no final component: `.`, `..` or `/`.
             None => self.server.data_dir.join("..").join("muster-seal").join("key"),
         })
     }
 
-    /// All settings as a commented file that [`Config::parse`] reads back unchanged.
+    /// Renders all settings as a commented file that [`Config::parse`] reads back unchanged.
     pub fn print(&self) -> String {
         print::print(self)
     }
 }
 
 impl Server {
-    /// The host that others are told: `advertise`, or else the listen address. If that is
-    /// unspecified, the source address of the default route, or loopback if there is no route.
+    /// Returns the host that this server advertises: `advertise`, or else the listen address. If
+    /// that is unspecified, returns the source address of the default route, or loopback if there
+    /// is no route.
     pub fn advertised_host(&self) -> String {
         if let Some(host) = &self.advertise {
             return host.clone();
@@ -356,17 +357,17 @@ impl Server {
         outward_address(self.listen).unwrap_or(loopback(self.listen)).to_string()
     }
 
-    /// Where a listener with this port binds.
+    /// Returns the bind address for a listener on `port`.
     pub fn socket(&self, port: u16) -> SocketAddr {
         SocketAddr::new(self.listen, port)
     }
 
-    /// Where other servers reach this one, `host:port`.
+    /// Returns the `host:port` at which other servers reach this one.
     pub fn peer_address(&self) -> String {
         authority(&self.advertised_host(), self.ports.peers)
     }
 
-    /// The URLs that machines, agents and operators are told.
+    /// Returns the URLs that are advertised to machines, agents and users.
     #[must_use]
     pub fn urls(&self) -> ServerUrls {
         ServerUrls {
@@ -385,7 +386,7 @@ impl Server {
     }
 }
 
-/// The one place that reads this process' environment for the server.
+/// Reads an environment variable. The server reads its environment only through this function.
 #[expect(clippy::disallowed_methods, reason = "see above")]
 fn process_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()

@@ -1,10 +1,10 @@
-//! Serves the dashboard to operators' browsers. `muster_cli::dashboard` renders the pages; this
-//! module tracks who is signed in.
+//! Serves the web dashboard. `muster_cli::dashboard` renders the pages; this module manages browser
+//! sessions.
 //!
-//! A signed-in browser has exactly its operator's rights: each call goes through [`Inside`] as that
-//! operator, and passes the same checks as an external call. All browsers share one copy of the
-//! records. It is kept up to date with the rights of a signed-in operator, for as long as anybody
-//! is signed in.
+//! A session has exactly its user's permissions: each call goes through [`Inside`] as that user and
+//! passes the same checks as an external call. All sessions share one cache of the fleet's records.
+//! The cache is updated with the credentials of one signed-in user for as long as any session
+//! exists.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -48,14 +48,15 @@ use crate::{
     },
 };
 
-/// How long a browser stays signed in: a day at work.
+/// Maximum lifetime of a browser session: one working day.
 const SESSION_LIVES: Duration = Duration::from_secs(8 * 3600);
-/// Maximum signed-in browsers. Beyond that, the session that expires first is dropped.
+/// Maximum number of browser sessions. When it is exceeded, the session that expires first is
+/// evicted.
 const SESSIONS_MAX: usize = 256;
-/// The type of an answer that lasts for as long as a page is open.
+/// Content type of the event stream, which stays open as long as the page does.
 const EVENTS: &str = "text/event-stream";
 
-/// Signs operators in to this server's pages, and knows which browsers are. Cheap to clone.
+/// The session store of this server's web dashboard. Cheap to clone.
 #[derive(Clone)]
 pub struct Desk(Arc<Inner>);
 
@@ -63,7 +64,7 @@ struct Inner {
     server: Server,
     sign_in: Arc<SignIn>,
     inside: Inside,
-    /// This server's own name in what people read.
+    /// This server's URL, as displayed to users.
     url: Uri,
     site: Site,
     /// The thread for client sessions, which are not `Send`.
@@ -77,7 +78,7 @@ struct SignedIn {
     board: Weak<OpenBoard>,
 }
 
-/// A browser that has signed in.
+/// A signed-in browser session.
 struct Browser {
     operator: Peer,
     channel: Channel,
@@ -88,7 +89,8 @@ struct Browser {
     _over: DropGuard,
 }
 
-/// The one copy of the records, kept up to date until nobody holds it.
+/// The shared cache of the fleet's records. Its update task runs until the last reference is
+/// dropped.
 struct OpenBoard {
     board: Board,
     follows: JoinHandle<()>,
@@ -100,8 +102,8 @@ impl Drop for OpenBoard {
     }
 }
 
-/// Serves the connections from `incoming` until it ends, or until `shutdown`. `incoming` does the
-/// handshakes and limits their number.
+/// Serves the dashboard on connections from `incoming` until the stream ends or `shutdown` is
+/// cancelled. `incoming` must perform the TLS handshakes and limit their number.
 pub async fn serve<S>(incoming: impl Stream<Item = (S, IpAddr)> + Unpin, desk: Desk, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -109,7 +111,7 @@ where
     connection::serve(incoming, router(desk).layer(from_fn(hold)), shutdown).await;
 }
 
-/// Exempts a page's event stream from the normal lifetime of a connection.
+/// Exempts a page's event stream from the connection lifetime limit.
 async fn hold(request: Request, next: Next) -> Response {
     let download = request.extensions().get::<Download>().cloned();
     let answer = next.run(request).await;
@@ -120,7 +122,8 @@ async fn hold(request: Request, next: Next) -> Response {
 }
 
 impl Desk {
-    /// For the pages of that server, to which `sign_in` leads. Operators are served by `inside`.
+    /// Creates the session store for `server`. `sign_in` redeems sign-in codes, and `inside`
+    /// handles the users' API calls.
     #[must_use]
     pub fn new(server: Server, sign_in: Arc<SignIn>, inside: Inside) -> Self {
         let url = server.places.own.operators.first().and_then(|url| url.parse().ok());
@@ -143,7 +146,7 @@ impl Desk {
         }))
     }
 
-    /// Signs somebody in who has proved to be that operator, and gives the cookie.
+    /// Creates a session for an authenticated user and returns its cookie.
     fn enter(&self, operator: Peer) -> Result<String, NoRandomness> {
         let Inner { server, inside, thread, .. } = &*self.0;
         let left = Duration::from_millis(operator.not_after_ms.saturating_sub(server.ledger.clock_ms()));
@@ -162,20 +165,19 @@ impl Desk {
         Ok(cookie)
     }
 
-    /// Signs the browser out when its time is over or its operator is revoked, if nobody has done
-    /// so before.
+    /// Ends the session when it expires or its user is revoked, unless it has already ended.
     async fn end(self, operator: Peer, lives: Duration, over: CancellationToken) {
         let key = Digest(*operator.spki_fingerprint.as_bytes());
         let reason = timeout(lives, until_revoked(&self.0.server, operator.spiffe.id(), &key));
         let _ = over.run_until_cancelled(reason).await;
-        // Cancel and remove under one lock, so that nobody sees an ended session.
+        // Cancel and remove under one lock, so that no request sees a cancelled session.
         let mut signed_in = self.0.signed_in.lock();
         over.cancel();
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
 
-    /// Opens the shared records. They are followed with the rights of one signed-in operator; when
-    /// that session ends, another takes over.
+    /// Creates the shared cache. It is updated with the credentials of one signed-in user; when
+    /// that session ends, another session's are used.
     fn open_board(&self) -> OpenBoard {
         let (board, desk) = (Board::default(), Arc::downgrade(&self.0));
         let followed = board.clone();
@@ -187,15 +189,15 @@ impl Desk {
         OpenBoard { board, follows }
     }
 
-    /// A client with the rights of some signed-in operator, and the token that is cancelled when
-    /// that session ends.
+    /// Returns a client for an arbitrary session, and the token that is cancelled when that session
+    /// ends.
     fn of_somebody(&self) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.0.signed_in.lock();
         let Browser { channel, over, .. } = signed_in.browsers.all().next()?;
         Some((self.called_by(channel), over.clone()))
     }
 
-    /// The fleet as it is called on that channel.
+    /// Returns a fleet client that sends its calls over `channel`.
     fn called_by(&self, channel: &Channel) -> Fleet {
         let (url, channel) = (self.0.url.clone(), channel.clone());
         Fleet::called_by(move || Ok(Session::inside(url.clone(), channel.clone())))

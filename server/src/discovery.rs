@@ -1,12 +1,12 @@
-//! Discovery files over HTTPS, for `kubeadm join --discovery-file https://…` on machines without an
-//! agent.
+//! Serves discovery files over HTTPS, for `kubeadm join --discovery-file https://…` on machines
+//! without an agent.
 //!
-//! An anonymous caller gets the contents of `cluster-info`. A caller that presents a join line's
-//! token as user and password gets the file with that token. The machine verifies this server with
-//! its own trust store; kubeadm supports nothing else.
+//! An anonymous caller gets the contents of `cluster-info`. A caller that presents a join command's
+//! token through HTTP Basic authentication gets the file with that token included. The machine
+//! verifies this server against its own trust store; kubeadm supports nothing else.
 //!
-//! Absent on purpose: anything that changes something, lists something, or tells a wrong cluster
-//! from a wrong token; a log of who asks for what (a token that was used is in the events).
+//! By design, the endpoint is read-only, lists nothing, and responds identically to an unknown
+//! cluster and an invalid token. It keeps no access log; token use is recorded in events.
 
 #[cfg(test)]
 mod tests;
@@ -38,8 +38,8 @@ use crate::{
 };
 use muster_kubeadm::token::BootstrapToken;
 
-/// Serves the connections from `incoming` until it ends, or until `shutdown`. `incoming` does the
-/// handshakes and limits their number.
+/// Serves discovery files on connections from `incoming` until the stream ends or `shutdown` is
+/// cancelled. `incoming` must perform the TLS handshakes and limit their number.
 pub async fn serve<S>(
     incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     files: DiscoveryFiles,
@@ -86,7 +86,8 @@ async fn file(
     }
 }
 
-/// The token whose id is the user and whose secret is the password.
+/// Parses a bootstrap token from a Basic `Authorization` header: the username is the token ID and
+/// the password is the secret.
 fn token(authorization: &[u8]) -> Option<BootstrapToken> {
     let (scheme, shown) = authorization.split_at_checked("Basic ".len())?;
     if !scheme.eq_ignore_ascii_case(b"Basic ") {
@@ -112,14 +113,14 @@ fn refused(why: &NoFile) -> Response {
     said(status, &sentence)
 }
 
-/// An error message in a form that kubeadm prints. kubeadm parses any response as a kubeconfig,
-/// whatever the status, and reports only an unknown `kind`. So the message is put there.
+/// Builds an error response that kubeadm will print. kubeadm parses every response as a kubeconfig,
+/// regardless of status, and reports only an unknown `kind`, so the message goes in that field.
 fn said(status: StatusCode, sentence: &str) -> Response {
     let kind = serde_json::Value::from(format!("muster: {sentence}"));
     closing(status, format!("apiVersion: v1\nkind: {kind}\n"))
 }
 
-/// Closes the connection after the response, so that each guess costs a handshake.
+/// Builds a response that closes the connection, so that each token guess costs a TLS handshake.
 fn closing(status: StatusCode, body: String) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "application/yaml; charset=utf-8"),

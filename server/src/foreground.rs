@@ -1,4 +1,4 @@
-//! `muster serve`: runs a server in the foreground, with messages for the person who started it.
+//! Implements `muster serve`, which runs a server in the foreground and prints progress messages.
 
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use crate::{
     operations::Server,
 };
 
-/// Runs a server until SIGTERM or Ctrl-C; a second signal ends it at once.
+/// Runs a server until SIGTERM or Ctrl-C. A second signal exits immediately.
 pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     let config = Config::load(args.config.as_deref()).map_err(Failure::invalid)?;
     if args.print_config {
@@ -34,8 +34,8 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     }
     let traces = crate::logging::traces(&config.log)?;
     crate::logging::start(&config.log, traces.as_ref())?;
-    // Most of a connection's buffers are never written. In a huge page they take memory anyway:
-    // docs/decisions/0026-a-server-uses-no-huge-pages.md.
+    // Most of a connection's buffers are never written, but in a huge page they still use memory.
+    // See docs/decisions/0026-a-server-uses-no-huge-pages.md.
     if let Err(err) = rustix::thread::disable_transparent_huge_pages(true) {
         tracing::debug!(%err, "transparent huge pages stay on");
     }
@@ -46,7 +46,7 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     app::serve(config, sockets, &words, shutdown).await.map_err(with_advice)
 }
 
-/// Adds what to do about the errors that a first start meets most often.
+/// Adds a suggested fix to common first-start errors: permission denied and address in use.
 fn with_advice(error: anyhow::Error) -> anyhow::Error {
     let next = match error.chain().find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
         Some(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
@@ -84,16 +84,16 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
 
 #[derive(Default)]
 struct Words {
-    /// The log is text. A log of JSON lines gets no sentences in between.
+    /// Whether the log format is text. Prose is not mixed into JSON logs.
     is_for_people: bool,
-    /// The seal key, if this start has made it.
+    /// Path of the seal key, if it was generated during this start.
     new_key: OnceLock<PathBuf>,
-    /// The last logged result of writing the operator's context.
+    /// The last logged result of writing this host's client context.
     operator: Mutex<Option<Result<(), String>>>,
 }
 
 impl Words {
-    /// What somebody needs to know whose fleet has no cluster yet.
+    /// Returns getting-started instructions for a fleet that has no cluster yet.
     fn first_steps(&self, server: &Server) -> String {
         let key = self.new_key.get().map(|path| {
             format!("Copy its seal key to a safe place: {}. Without it the data can't be opened.\n", path.display())
@@ -123,7 +123,7 @@ impl Progress for Words {
         tracing::info!(fleet = %server.fleet, enrolment = server.urls().enrolment.join(","), "serving");
         let has_context = matches!(*self.operator.lock(), Some(Ok(())));
         if self.is_for_people && has_context && server.ledger.read(|state| state.clusters.is_empty()) {
-            // A server goes on when its terminal is gone.
+            // Ignore write errors: the server keeps running after its terminal closes.
             let _ = io::stderr().write_all(self.first_steps(server).as_bytes());
         }
     }

@@ -1,10 +1,10 @@
-//! Older events and audit records, on this server's disk. The state keeps the latest ten thousand
-//! events; the disk keeps the latest million, for queries like `muster events --since 90d`. The
-//! audit log is kept in full: `history/audit.rs`.
+//! Stores older events and audit records on this server's disk. The replicated state holds the
+//! latest 10,000 events; the disk holds the latest 1,000,000, for queries like `muster events
+//! --since 90d`. The audit log is kept in full (see `history/audit.rs`).
 //!
-//! Events are copies of committed data, and only the event list depends on them. So they are
-//! written in batches, a server that was down has a gap, and unreadable files are moved aside. They
-//! are stored in sled, which no other module uses.
+//! Events are copies of committed data, and only the event list depends on them. They are therefore
+//! written in batches, a server that was down may have a gap, and unreadable files are moved aside.
+//! The storage engine is sled, which no other module uses.
 
 mod audit;
 mod sync;
@@ -24,21 +24,24 @@ use tokio_util::sync::CancellationToken;
 
 use crate::ledger::Ledger;
 
-/// Events that are kept: at a few hundred bytes each some hundred MiB at most.
+/// Maximum number of events kept on disk. At a few hundred bytes each, they use at most a few
+/// hundred MiB.
 const KEPT_MAX: u64 = 1_000_000;
-/// The polling interval. The state keeps ten thousand events, more than one second at peak load.
+/// Interval between polls for new events. The state holds 10,000 events, which covers more than 1
+/// second at peak load.
 const LOOK: Duration = Duration::from_secs(1);
-/// New events are written once there are this many, or after a minute.
+/// Number of pending events that triggers a write. Smaller batches are written after 1 minute.
 const ENOUGH: u64 = 2_048;
 const LOOKS_MAX: u32 = 60;
-/// Events per sled value. sled's overhead for a value costs as much as many events.
+/// Number of records per sled value. Batching amortises sled's high per-value overhead.
 const TOGETHER: usize = 64;
-/// sled's page cache, in bytes. Old events are seldom read.
+/// Size of sled's page cache, in bytes. It is small because old events are rarely read.
 const CACHE_BYTES: u64 = 1024 * 1024;
 
-/// The events on this server's disk; without a disk there are none. Cheap to clone.
+/// The events and audit records on this server's disk. The default instance has no disk and stores
+/// nothing. Cheap to clone.
 ///
-/// Each value holds consecutive events, and its key is the sequence number of the last one.
+/// Each sled value holds consecutive records and is keyed by the sequence number of the last one.
 #[derive(Clone, Debug, Default)]
 pub struct History(Option<Arc<HistoryStore>>);
 
@@ -72,22 +75,22 @@ impl Files {
     }
 }
 
-/// Whether the error comes from the disk itself, not from corrupt data.
+/// Checks whether `error` was caused by a full or unwritable disk rather than by corrupt data.
 fn is_of_disk(error: &::sled::Error) -> bool {
     use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let ::sled::Error::Io(error) = error else { return false };
     matches!(error.kind(), PermissionDenied | QuotaExceeded | ReadOnlyFilesystem | StorageFull)
 }
 
-/// Where a server keeps what it has of that fleet.
+/// Returns the directory that holds the history of `fleet` under `data_directory`.
 #[must_use]
 pub fn directory(data_directory: &Path, fleet: &str) -> PathBuf {
     data_directory.join("events").join(fleet)
 }
 
 impl History {
-    /// Opens the history in `directory`. Unreadable data is moved aside and logged, so that it
-    /// cannot prevent a start. After a disk error, each later call tries to open it again.
+    /// Opens the history in `directory`. Corrupt data is moved aside and logged, so that it cannot
+    /// prevent startup. After a disk error, each later access tries to reopen the files.
     #[must_use]
     pub fn open(directory: &Path) -> Self {
         let opened = match Files::open(directory) {
@@ -124,13 +127,13 @@ impl History {
         done
     }
 
-    /// Sequence of the last event here; zero if there is none.
+    /// Returns the sequence number of the last stored event, or 0 if there is none.
     fn last(&self) -> u64 {
         let last = self.with(|files| files.events.last()).ok().flatten();
         last.and_then(|(key, _)| sequence(&key)).unwrap_or(0)
     }
 
-    /// The next events after that sequence number, oldest first, at most `limit`.
+    /// Returns up to `limit` events after `sequence`, oldest first.
     pub async fn after(&self, sequence: u64, limit: usize) -> Vec<Event> {
         let history = self.clone();
         blocking(move || history.read(sequence, limit)).await
@@ -141,7 +144,8 @@ impl History {
         self.with(read).unwrap_or_default()
     }
 
-    /// Writes these down, and forgets the oldest of too many. Returns the sequence of the last one.
+    /// Stores `events` and deletes the oldest events beyond `KEPT_MAX`. Returns the last sequence
+    /// number written.
     pub(crate) fn keep(&self, events: impl IntoIterator<Item = Event>) -> Result<Option<u64>, ::sled::Error> {
         let (mut events, mut batch, mut last) = (events.into_iter(), ::sled::Batch::default(), None);
         loop {
@@ -161,8 +165,8 @@ impl History {
     }
 }
 
-/// The records after that sequence number, oldest first, at most `limit`. Values that were written
-/// again after an error may overlap.
+/// Reads up to `limit` records after sequence number `after`, oldest first. Skips duplicates,
+/// because values rewritten after an error may overlap.
 fn records<T: DeserializeOwned>(
     tree: &::sled::Tree,
     sequence: fn(&T) -> u64,
@@ -192,7 +196,7 @@ fn sequence(key: &[u8]) -> Option<u64> {
     key.try_into().ok().map(u64::from_be_bytes)
 }
 
-/// Copies events from the state until shutdown.
+/// Copies new events from the replicated state to disk until shutdown.
 pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) {
     let mut kept = history.last();
     let mut looks = 0;
@@ -214,8 +218,8 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
     }
 }
 
-/// The state's events after `after`, at least up to `last`. They are read a few at a time, because
-/// a reader blocks the applying of entries.
+/// Iterates over the state's events after `after`, at least up to `last`. Reads in small pages,
+/// because a reader blocks log entries from being applied.
 fn new_events(ledger: &Ledger, mut after: u64, last: u64) -> impl Iterator<Item = Event> {
     let next_page = move || {
         let page = (after < last).then(|| ledger.read(|state| page(state, after)))?;
@@ -252,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_there_after_a_restart_the_oldest_of_too_many_gone() {
+    fn events_survive_restart_and_oldest_are_pruned() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("events");
         let events: Vec<_> = (1..=200).map(mk_event).collect();
@@ -266,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_again_after_an_error_is_read_once() {
+    fn overlapping_writes_are_read_without_duplicates() {
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
         let events: Vec<_> = (1..=150).map(mk_event).collect();
@@ -277,10 +281,11 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_cannot_be_opened_for_a_moment_is_not_taken_for_an_empty_one() {
+    fn temporarily_locked_audit_log_returns_error_not_empty() {
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
-        // Somebody still reads with what was open before an error, and sled lets nobody else in.
+        // Simulate a reader that still holds the handle from before an error. sled's lock then
+        // blocks reopening.
         let reading = history.0.as_ref().unwrap().files.lock().take();
         assert!(history.audit_records(0, 1).is_err());
         drop(reading);
@@ -291,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_cannot_be_read_are_put_aside() {
+    fn unreadable_files_are_moved_aside() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("events");
         std::fs::write(&path, b"no directory").unwrap();
@@ -301,7 +306,8 @@ mod tests {
         assert!(home.path().join("events.damaged").exists());
     }
 
-    /// Files of this process may have no byte more, as on a full disk. SIGXFSZ must be ignored.
+    /// Simulates a full disk by setting this process's file size limit to 0. SIGXFSZ must be
+    /// ignored.
     fn fill_disk(is_full: bool) {
         let limit = rustix::process::getrlimit(rustix::process::Resource::Fsize);
         let current = if is_full { Some(0) } else { limit.maximum };
@@ -311,11 +317,11 @@ mod tests {
 
     #[test]
     #[expect(clippy::disallowed_methods, reason = "this very test reads what it has set")]
-    fn a_disk_that_was_full_is_written_again_when_there_is_room() {
+    fn writes_resume_after_full_disk_recovers() {
         const ALONE: &str = "MUSTER_TEST_ALONE";
         if std::env::var_os(ALONE).is_none() {
-            // The limit is one of a whole process.
-            let name = "history::tests::a_disk_that_was_full_is_written_again_when_there_is_room";
+            // The limit is process-wide, so run this test in its own process.
+            let name = "history::tests::writes_resume_after_full_disk_recovers";
             let mut alone = std::process::Command::new("sh");
             alone.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh"]).arg(std::env::current_exe().unwrap());
             let ran = alone.args(["--exact", name]).env(ALONE, "yes").output().unwrap();
@@ -337,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_disk_there_is_nothing() {
+    fn default_history_stores_nothing() {
         let history = History::default();
         history.keep([mk_event(1)]).unwrap();
         assert_eq!((history.last(), history.read(0, 9)), (0, Vec::new()));

@@ -1,5 +1,5 @@
-//! Measures this host for `muster doctor`: thin probes, each of which leaves nothing behind. What
-//! follows from them is said in `muster_cli::doctor::host`.
+//! Probes this host for `muster doctor`. The probes have no lasting side effects.
+//! `muster_cli::doctor::host` evaluates the results.
 
 pub mod init;
 
@@ -26,20 +26,20 @@ use crate::{
     identity::{Identity, marker, seal_key},
 };
 
-/// Writes with an fsync that are timed, and for how long at most.
+/// Maximum number of fsynced writes in the disk latency probe.
 const SYNCS: usize = 25;
 const SYNCS_WITHIN: Duration = Duration::from_secs(2);
-/// One entry of the log, about.
+/// Approximate size of one Raft log entry, in bytes.
 const WRITE_BYTES: usize = 4096;
-/// Where packages and administrators put units.
+/// Paths where packages and administrators install the systemd unit.
 const UNITS: [&str; 3] = [
     "/etc/systemd/system/muster.service",
     "/usr/lib/systemd/system/muster.service",
     "/lib/systemd/system/muster.service",
 ];
 
-/// Inspects this host as a server's, unless it is an operator's workstation, with a context but no
-/// server data. Installed packages, settings and units are not used to decide that, since both
+/// Inspects this host as a server host, unless it is a workstation (it has a client context but no
+/// server data). Installed packages, settings and units are ignored for that decision, since both
 /// kinds of host have them.
 pub fn look(args: &DoctorArgs, has_context: bool) -> HostLook {
     look_with(Config::load(args.settings.as_deref()), args, has_context)
@@ -63,7 +63,7 @@ fn look_with(loaded: Result<Config, ConfigError>, args: &DoctorArgs, has_context
     HostLook::Server(Box::new(measure(&config, file, has_data)))
 }
 
-/// Whether a server has started here before, also if its data is gone.
+/// Checks whether a server has started on this host before, even if its data has since been lost.
 fn has_data(config: &Config) -> bool {
     let is_filled = match fs::read_dir(&config.server.data_dir) {
         Ok(mut files) => files.next().is_some(),
@@ -117,7 +117,8 @@ fn is_denied(error: &(dyn Error + 'static)) -> bool {
     causes(error).any(is_denied)
 }
 
-/// The file that a unit's line `LoadCredentialEncrypted=seal-key:FILE` names.
+/// Returns the file named in the unit's `LoadCredentialEncrypted=seal-key:FILE` line, if that file
+/// does not exist.
 fn missing_credential(unit: &str) -> Option<PathBuf> {
     let path = unit.lines().find_map(|line| line.strip_prefix("LoadCredentialEncrypted=seal-key:"))?;
     let path = PathBuf::from(path.trim());
@@ -135,7 +136,7 @@ fn ports(config: &Config) -> Vec<Port> {
 }
 
 fn disk(folder: &Path) -> Disk {
-    // Before the first start the folder is still to be made.
+    // The directory does not exist before the first start.
     let there = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("/"));
     let found = rustix::fs::statfs(there).ok();
     Disk {
@@ -160,7 +161,8 @@ fn kind(found: &StatFs) -> Option<DiskKind> {
     }
 }
 
-/// The median time of a small write with its fsync, in a file without a name.
+/// Returns the median duration of a small write plus fsync to an unnamed temporary file in
+/// `folder`.
 fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
     let mut file = tempfile::tempfile_in(folder)?;
     let (began, mut times) = (Instant::now(), Vec::new());
@@ -174,7 +176,8 @@ fn time_syncs(folder: &Path) -> std::io::Result<Duration> {
     Ok(times[times.len() / 2])
 }
 
-/// What systemd says of the kernel's clock; it asks the kernel, so chrony counts, too.
+/// Returns whether the system clock is synchronised, according to `timedatectl`. systemd queries
+/// the kernel, so this also covers chrony.
 fn clock_is_set() -> Option<bool> {
     let said = Command::new("timedatectl").args(["show", "--property=NTPSynchronized", "--value"]).output().ok()?;
     match String::from_utf8_lossy(&said.stdout).trim() {
@@ -189,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_with_a_context_and_no_data_is_an_operators_whatever_is_installed() {
+    fn host_with_context_and_no_data_is_workstation() {
         let folder = tempfile::tempdir().unwrap();
         let data_dir = folder.path().join("data");
         let mut config = Config::default().with_data_dir(data_dir.clone()).unwrap();
@@ -212,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn the_credential_of_the_packaged_unit_is_looked_for() {
+    fn missing_credential_of_packaged_unit_is_detected() {
         let unit = include_str!("../../deploy/systemd/muster.service");
         let line = unit.lines().find(|line| line.starts_with("LoadCredentialEncrypted=")).unwrap();
         let folder = tempfile::tempdir().unwrap();

@@ -1,16 +1,16 @@
-//! This server's identity, as stored on its own disk since the first start.
+//! This server's identity, stored on its local disk at first start.
 //!
 //! ```text
 //! <data directory>/
-//!   identity.json     number, fleet, certificate, and both private keys under this server's own seal key
+//!   identity.json     server ID, fleet, certificate, and both private keys wrapped with the seal key
 //! <data directory>-seal/
-//!   member            which server of which fleet this host is: what is left when the data directory was wiped
+//!   member            server ID and fleet; survives a wipe of the data directory
 //! ```
 //!
-//! Reading order: this file (what is stored), [`keys`] (the private keys), [`seal_key`] (where the
-//! seal key comes from), [`marker`] (the file outside the data directory).
+//! This module defines the stored format. [`keys`] holds the identity key, [`seal_key`] loads the
+//! seal key, and [`marker`] manages the file outside the data directory.
 //!
-//! Absent on purpose: what the fleet knows of this server; that is in the replicated state.
+//! The fleet's record of this server is in the replicated state, not here.
 
 pub mod keys;
 pub mod marker;
@@ -31,9 +31,9 @@ use serde::{Deserialize, Serialize};
 
 use keys::IdentityKey;
 
-/// Name of the file in the data directory.
+/// Name of the identity file in the data directory.
 const FILE: &str = "identity.json";
-/// Layout of the file; first release, 2026-11.
+/// Version of the identity file format. Version 1 is from the first release (2026-11).
 const FORMAT: u32 = 1;
 /// The `kind` with which each private key is wrapped.
 const IDENTITY_KEY: &str = "server-identity-key";
@@ -43,69 +43,71 @@ const SEALING_KEY: &str = "server-sealing-key";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MembershipStatus {
-    /// It is founding a fleet, and has not finished yet.
+    /// The server is creating a new fleet and has not finished yet.
     Founder,
-    /// It asked to join a fleet, and was not let in yet.
+    /// The server has asked to join a fleet and awaits approval.
     Applicant,
-    /// It is a server of a fleet.
+    /// The server is a member of a fleet.
     Member(Membership),
 }
 
-/// A server's place in a fleet. Nothing in it is secret.
+/// A server's fleet membership: its ID, certificates and known peers. Contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
-    /// Its number among the servers of the fleet.
+    /// The server's ID within the fleet.
     pub server: u64,
-    /// The fleet.
+    /// The fleet's ID.
     pub fleet: String,
-    /// DER of the fleet root.
+    /// The fleet's root CA certificate, in DER.
     pub root: Bytes,
-    /// DER of the intermediates by role.
+    /// The intermediate CA certificates, in DER, keyed by role.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// Its certificate, DER: leaf, intermediate, root.
+    /// The server's certificate chain, in DER: leaf, intermediate, root.
     pub chain: Vec<Bytes>,
-    /// The other servers, as far as it was told, by number.
+    /// The last known addresses of the other servers, keyed by server ID.
     pub servers: BTreeMap<u64, KnownServer>,
 }
 
-/// Where another server is.
+/// The addresses of another server in the fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownServer {
-    /// `host:port` of its peer listener.
+    /// `host:port` of the server's peer listener.
     pub address: String,
-    /// https URLs of its enrolment listener.
+    /// HTTPS URLs of the server's enrolment listener.
     pub enrolment_urls: Vec<String>,
 }
 
 impl Membership {
-    /// The public half of the fleet's authorities.
+    /// Returns the fleet's root and intermediate CA certificates as trust anchors.
     ///
     /// # Errors
-    /// If they do not fit together.
+    /// Returns an error if the certificates do not form a valid CA hierarchy for this fleet.
     pub fn anchors(&self) -> Result<FleetAnchors, PkiError> {
         let of = |role: Role| Some(CertificateDer::from(self.intermediates.get(role.as_str())?.0.clone()));
         FleetAnchors::new(&self.fleet, CertificateDer::from(self.root.0.clone()), of)
     }
 
-    /// Its certificate chain.
+    /// Returns the server's certificate chain, leaf first.
     pub fn chain(&self) -> Vec<CertificateDer<'static>> {
         self.chain.iter().map(|der| CertificateDer::from(der.0.clone())).collect()
     }
 }
 
-/// The content of the file.
+/// The contents of `identity.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct IdentityFile {
     format: u32,
     standing: MembershipStatus,
-    /// SHA-256 of the identity key's SPKI; also what binds the two kept keys to each other.
+    /// SHA-256 of the identity key's SPKI. Both wrapped keys are bound to it, so neither can be
+    /// swapped for another server's.
     fingerprint: Digest,
     identity_key: Bytes,
     sealing_key: Bytes,
 }
 
-/// Who this server is. It holds no secret in the clear.
+/// This server's stored identity. Its private keys stay encrypted until [`Identity::open`] is
+/// called.
 #[derive(Clone, Debug)]
 pub struct Identity {
     path: PathBuf,
@@ -113,10 +115,11 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Reads the identity of a data directory; `None` if it has none.
+    /// Reads the identity stored in `data_dir`, or returns `None` if there is none.
     ///
     /// # Errors
-    /// [`IdentityError::Damaged`] if the file is not one of ours, [`IdentityError::Unreadable`].
+    /// Returns [`IdentityError::Damaged`] if the file is malformed or has an unknown format, and
+    /// [`IdentityError::Unreadable`] on an I/O error.
     pub fn read(data_dir: &Path) -> Result<Option<Self>, IdentityError> {
         let path = data_dir.join(FILE);
         let bytes = match fs::read(&path) {
@@ -132,11 +135,11 @@ impl Identity {
         Ok(Some(Self { path, stored }))
     }
 
-    /// Makes both keys, keeps them under `seal_key`, and writes the file. The caller owns the data
-    /// directory.
+    /// Generates both private keys, wraps them with `seal_key`, and writes the identity file. The
+    /// caller must have exclusive access to the data directory.
     ///
     /// # Errors
-    /// If the system has no randomness or the disk refuses.
+    /// Returns an error if the random number generator fails or the file cannot be written.
     pub fn create(
         data_dir: &Path,
         seal_key: SealKey,
@@ -157,10 +160,11 @@ impl Identity {
         Ok((identity, private))
     }
 
-    /// Opens the private keys.
+    /// Decrypts the private keys with `seal_key`.
     ///
     /// # Errors
-    /// [`IdentityError::Seal`] with the wrong seal key.
+    /// Returns [`IdentityError::Seal`] if the seal key is wrong, and [`IdentityError::Damaged`] if
+    /// a decrypted key is invalid.
     pub fn open(&self, seal_key: SealKey) -> Result<Private, IdentityError> {
         let owner = self.stored.fingerprint.to_string();
         let pkcs8 = seal_key.recall(IDENTITY_KEY, &owner, &self.stored.identity_key.0)?;
@@ -174,12 +178,12 @@ impl Identity {
         Ok(Private { identity, own: OwnKeys { seal: seal_key, before: None, sealing } })
     }
 
-    /// What this server is remembered to be.
+    /// Returns the stored membership status.
     pub const fn standing(&self) -> &MembershipStatus {
         &self.stored.standing
     }
 
-    /// Its place in a fleet, if it has one.
+    /// Returns the fleet membership, or `None` if the server is not a member yet.
     pub const fn membership(&self) -> Option<&Membership> {
         match &self.stored.standing {
             MembershipStatus::Member(membership) => Some(membership),
@@ -187,24 +191,26 @@ impl Identity {
         }
     }
 
-    /// SHA-256 of its identity key's SPKI: what an operator compares.
+    /// Returns the SHA-256 of the identity key's SPKI. An administrator checks this fingerprint
+    /// when approving the server.
     pub const fn fingerprint(&self) -> Digest {
         self.stored.fingerprint
     }
 
-    /// Stores a new membership status. The write is atomic.
+    /// Stores a new membership status atomically.
     ///
     /// # Errors
-    /// If the disk refuses; the file is then as it was.
+    /// Returns an error if the file cannot be written. The file is then unchanged.
     pub fn remember(&mut self, standing: MembershipStatus) -> Result<(), IdentityError> {
         let before = std::mem::replace(&mut self.stored.standing, standing);
         self.write().inspect_err(|_| self.stored.standing = before)
     }
 
-    /// Re-wraps the same private keys with another seal key.
+    /// Re-wraps the same private keys with the seal key in `own`.
     ///
     /// # Errors
-    /// If the system has no randomness or the disk refuses; the file is then as it was.
+    /// Returns an error if the random number generator fails or the file cannot be written. The
+    /// file is then unchanged.
     pub fn keep_under(&mut self, key: &IdentityKey, own: &OwnKeys) -> Result<(), IdentityError> {
         let kept = WrappedKeys::of(key, own)?;
         let mut next = self.clone();
@@ -224,7 +230,7 @@ impl Identity {
     }
 }
 
-/// Both private keys as they are stored.
+/// Both private keys, wrapped with the seal key for storage.
 struct WrappedKeys {
     identity_key: Bytes,
     sealing_key: Bytes,
@@ -240,12 +246,12 @@ impl WrappedKeys {
     }
 }
 
-/// The private keys. They never leave the server.
+/// The server's decrypted private keys. They never leave the server.
 #[derive(Debug)]
 pub struct Private {
-    /// Proves who it is.
+    /// The key that authenticates this server.
     pub identity: IdentityKey,
-    /// The keys that decrypt what is sealed to this server.
+    /// The keys that decrypt data sealed to this server.
     pub own: OwnKeys,
 }
 
@@ -257,35 +263,35 @@ impl Private {
     }
 }
 
-/// Why the identity of a server can't be used.
+/// An error reading, writing or decrypting a server's identity.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The file cannot be read.
+    /// The identity file cannot be read.
     #[error("{}: {source}", path.display())]
     Unreadable {
-        /// The file.
+        /// Path of the identity file.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The file is not what this server wrote.
+    /// The identity file is corrupt or has an unknown format.
     #[error("{} is damaged: {why}; a server that lost its identity is removed (`muster server remove`) and joins anew", path.display())]
     Damaged {
-        /// The file.
+        /// Path of the identity file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Description of the problem.
         why: String,
     },
-    /// The disk refused.
+    /// The identity file cannot be written.
     #[error(transparent)]
     Unwritable(muster_storage::Error),
-    /// The seal key does not open it.
+    /// The private keys cannot be decrypted with the seal key.
     #[error(transparent)]
     Seal(#[from] UnwrapError),
-    /// It could not be sealed.
+    /// The private keys cannot be encrypted with the seal key.
     #[error(transparent)]
     Keep(#[from] SealError),
-    /// No key could be made.
+    /// Key generation failed.
     #[error(transparent)]
     Key(#[from] PkiError),
 }

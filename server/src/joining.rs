@@ -1,8 +1,8 @@
-//! `muster server join`: this host asks to become a server of a fleet, and waits for an operator's
-//! approval. Keys and results are saved to disk before they are reported, so after an interruption
-//! the same command continues with the same keys.
+//! Implements `muster server join`: this host requests to become a server of a fleet and waits for
+//! approval. Keys and results are written to disk before they are reported, so rerunning an
+//! interrupted command resumes with the same keys.
 //!
-//! Reading order: this file (the host's side), `room` (checks the existing data directory),
+//! Reading order: this file (the joining host's side), `room` (checks the existing data directory),
 //! [`conversation`] (the protocol, which members also use to renew their certificates).
 
 pub mod conversation;
@@ -35,19 +35,22 @@ use crate::{
 };
 use conversation::{Applicant, JoinError, Pending};
 
-/// Port of the enrolment listener, taken when a URL names none.
+/// Default port of the enrolment listener, used when a URL has no port.
 const ENROLMENT_PORT: u16 = 9443;
-/// Largest token file that is read, in bytes.
+/// Maximum number of bytes read from a token file.
 const TOKEN_FILE_MAX: u64 = 4096;
-/// Before the second try; doubled with each further one.
+/// Initial retry backoff; doubles after each failed attempt.
 const PAUSE_FIRST: Duration = Duration::from_millis(500);
-/// The longest pause, so that an approval is noticed soon after the fleet is reachable again.
+/// Maximum retry backoff. Kept short so that an approval is noticed soon after the fleet is
+/// reachable again.
 const PAUSE_LONGEST: Duration = Duration::from_secs(10);
 
-/// Asks, waits, and leaves a data directory with which `muster serve` runs as a member.
+/// Requests to join a fleet, waits for approval, and prepares the data directory so that `muster
+/// serve` starts as a member.
 ///
 /// # Errors
-/// A [`Failure`] if the fleet refuses for good, or something is wrong on this host.
+/// Returns a [`Failure`] if the fleet rejects the request permanently, or if the arguments,
+/// configuration or data directory are unusable.
 pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let JoinServerArgs { urls, ca, token_file, token, config, give_up_fleet, if_new } = args;
     if token.is_some() {
@@ -67,7 +70,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     crate::logging::start(&config.log, None)?;
     let token = token_file.as_deref().map(read_token).transpose()?;
     room::make(&config, pin, give_up_fleet).await?;
-    // Held to the end, so that no server runs here meanwhile.
+    // Hold the lock until the end, so that no server can start in this directory during the join.
     let _owned = DataDirectory::open(&config.server.data_dir)?;
     let (mut identity, private) = prepare(&config)?;
     eprintln!("This server's key: {}", identity.fingerprint());
@@ -91,7 +94,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The identity of a host that asks: that of an earlier try, or a new one.
+/// Loads the identity from an earlier join attempt, or creates a new one.
 fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
     let data_dir = &config.server.data_dir;
     let found = Identity::read(data_dir)?;
@@ -111,7 +114,7 @@ fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
     }
 }
 
-/// Asks the servers in turn until an operator has decided.
+/// Sends the join request to each server in turn until it is approved or permanently rejected.
 async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Result<crate::identity::Membership> {
     let (mut told, mut pause) = (String::new(), PAUSE_FIRST);
     let own = applicant.key.fingerprint().to_string();
@@ -167,7 +170,7 @@ fn failure(error: JoinError) -> Failure {
     }
 }
 
-/// This server's ports must be fixed, since others store them.
+/// Checks that all listener ports are fixed (not 0), because other servers store them.
 fn check_ports(config: &Config) -> anyhow::Result<()> {
     let ports = config.server.ports;
     if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {
@@ -176,7 +179,7 @@ fn check_ports(config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `https://host:port` from a URL or from `host[:port]`.
+/// Parses a URL or `host[:port]` into `https://host:port`.
 fn parse_url(text: &str) -> Result<Uri, Failure> {
     let wrong = || {
         let why = format!("{text:?} is no server; write it like https://192.0.2.1:{ENROLMENT_PORT}");

@@ -1,20 +1,20 @@
-//! Muster's only client of Kubernetes and etcd, and the controllers that use it.
+//! Muster's only Kubernetes and etcd client, and the controllers that use it.
 //!
-//! The leader runs one task per cluster during its term (`task`), so a slow cluster delays no other.
-//! The task has three independent parts:
+//! During its term, the leader runs one task per cluster (`task`), so that a slow cluster does not
+//! delay the others. The task has three independent parts:
 //!
-//! - `link` keeps a connection to one API server and runs the controllers: `nodes`, `requests`
+//! - `link` maintains a connection to one API server and runs the controllers: `nodes`, `requests`
 //!   (CSRs), `tokens`, `certificates`, `manifests`, `settings` and `maintenance`.
-//! - `health` probes every component and records the transitions of its conditions.
-//! - `etcd` observes etcd and removes the members that the state has decided to remove.
+//! - `health` probes every component and records condition transitions.
+//! - `etcd` monitors etcd and removes the members that the replicated state has marked for removal.
 //!
-//! `access` issues credentials and lists the API servers. `route` reaches each one directly or through
-//! a tunnel of its control plane's agent, with TLS end to end. Any voter can use them for a single
-//! request of an operator.
+//! `access` issues credentials and lists the API servers. `route` connects to each one directly or
+//! through a tunnel provided by the control plane's agent, with end-to-end TLS. Any voter can use
+//! these modules to serve a single user request.
 //!
-//! Every action is committed to the log before it is carried out, and is safe to repeat or to run
-//! late, because Kubernetes knows nothing of Raft terms. Responses are bounded (`bounded`, `watcher`),
-//! and no Secret is ever read.
+//! Every action is committed to the Raft log before it is executed. Actions are idempotent and safe
+//! to run late, because Kubernetes cannot fence requests by Raft term. Response sizes are limited
+//! (`bounded`, `watcher`), and Secrets are never read.
 
 mod access;
 mod bounded;
@@ -55,13 +55,13 @@ pub use settings::restore_renewals;
 pub use survey::{confirm_endpoint, survey};
 pub use task::run;
 
-/// Returns a filter for changes to that cluster's record.
+/// Returns a watch filter that matches changes to the given cluster's record.
 fn of_cluster(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
     let id = id.clone();
     move |change| matches!(change, Change::Cluster(changed) if *changed == id)
 }
 
-/// Checks whether a change is to any cluster or node.
+/// Checks whether a change affects any cluster or node.
 const fn is_of_cluster_or_node(change: &Change) -> bool {
     matches!(change, Change::Cluster(_) | Change::Node(_))
 }

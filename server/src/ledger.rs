@@ -1,5 +1,5 @@
-//! The replicated truth as the rest of the server uses it: typed commands in, typed replies and
-//! refusals out.
+//! The state store: the server's interface to the Raft-replicated state. It accepts typed commands
+//! and returns typed replies or refusals.
 
 mod confirmed;
 mod journal;
@@ -27,47 +27,50 @@ use muster_storage::process;
 
 pub use muster_consensus::{Checkpoint, LogPosition, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
 
-/// How long a command may wait for its reply. It is longer than a fail-over and shorter than a
-/// client's timeout, so that the client is told that there is no leader instead of hearing nothing.
+/// Timeout for a proposal. It is longer than a leader failover and shorter than a client's timeout,
+/// so that the client gets a "no leader" error instead of timing out.
 const PROPOSE_WITHIN: Duration = Duration::from_secs(5);
 
-/// How long a read waits for a majority, for the same reasons.
+/// Timeout for a quorum read. Like the proposal timeout, it is longer than a failover and shorter
+/// than a client's timeout.
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
-/// Handle to the replicated truth; cheap to clone. It adds typed commands, deadlines and watches to
-/// this server's [`Consensus`], whose other methods (`read`, `status`, `now_ms`, …) it has too.
+/// A handle to the replicated state store. Cheap to clone. It adds typed commands, timeouts and
+/// watches to this server's [`Consensus`], and dereferences to it for other methods (`read`,
+/// `status`, `now_ms`, …).
 #[derive(Clone)]
 pub struct Ledger {
     consensus: Consensus<State>,
     watches: NodeWatches,
     confirmed: Confirmed,
-    /// The only term in which its commands may be carried out.
+    /// If set, commands are applied only in this Raft term.
     fence: Option<u64>,
 }
 
-/// Why a command was not carried out.
+/// An error from proposing a command.
 #[derive(Debug, thiserror::Error)]
 pub enum ProposeError {
-    /// The state refused it; every replica agrees.
+    /// The state machine rejected the command. The result is the same on every replica.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// It did not get through the log.
+    /// The command was not committed to the Raft log, or its outcome is unknown.
     #[error(transparent)]
     Consensus(#[from] muster_consensus::ProposeError),
 }
 
 impl ProposeError {
-    /// It may have been carried out all the same.
+    /// Checks whether the proposal timed out, in which case it may still have been applied.
     pub fn outcome_is_unknown(&self) -> bool {
         matches!(self, Self::Consensus(muster_consensus::ProposeError::TimedOut))
     }
 
-    /// Another server leads by now; nothing was carried out.
+    /// Checks whether the proposal was rejected because the Raft term has changed. It was then not
+    /// applied.
     pub fn is_fenced(&self) -> bool {
         matches!(self, Self::Consensus(muster_consensus::ProposeError::Fenced))
     }
 
-    /// The reason for clients, one of a fixed set of words.
+    /// Returns the machine-readable reason code for clients, such as `NoLeader`.
     pub fn word(&self) -> &'static str {
         match self {
             Self::Refused(refusal) => refusal.word(),
@@ -83,35 +86,33 @@ impl ProposeError {
 }
 
 impl Ledger {
-    /// A ledger over this server's consensus. Call it within a runtime: a task of it wakes those
-    /// who watch a node.
+    /// Creates the store and spawns the task that notifies node watchers. Requires a Tokio runtime.
     pub fn new(consensus: Consensus<State>) -> Self {
         let watches = NodeWatches::default();
         process::spawn(watches.clone().run(consensus.watch(NodeWatches::concerns)));
         Self { consensus, watches, confirmed: Confirmed::default(), fence: None }
     }
 
-    /// A ledger for the leader's work in `term`. Its commands are carried out in that term or not
-    /// at all.
+    /// Returns a handle fenced to `term`: its commands are applied in that Raft term or not at all.
     #[must_use]
     pub fn as_leader(&self, term: u64) -> Self {
         Self { fence: Some(term), ..self.clone() }
     }
 
-    /// Carries out one of Muster's own commands, which are safe to repeat.
+    /// Proposes an internal command and waits for its reply. It is not deduplicated, so it must be
+    /// idempotent.
     pub async fn propose<V: TypedCommand>(&self, command: V) -> Result<V::Reply, ProposeError> {
         self.carry_out(None, command).await
     }
 
-    /// Carries out a caller's command idempotently: a retry gets the same reply and is not executed
-    /// again.
+    /// Proposes a client's command, deduplicated by `request`: a retry gets the same reply and is
+    /// not applied again.
     pub async fn propose_for<V: TypedCommand>(&self, request: Request, command: V) -> Result<V::Reply, ProposeError> {
         self.carry_out(Some(request), command).await
     }
 
-    /// Runs `work` in each term in which this server leads, with a ledger whose commands are
-    /// carried out in that term only, and ends it when the term does. Returns when the server
-    /// stops.
+    /// Runs `work` once for each term in which this server is the leader, passing a handle fenced
+    /// to that term. Cancels the work when the term ends. Returns when the server stops.
     pub async fn while_leading<W: Future<Output = ()>>(&self, mut work: impl FnMut(Self) -> W) {
         let mut leadership = self.leadership();
         loop {
@@ -133,13 +134,13 @@ impl Ledger {
     async fn carry_out<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
         let id = request.as_ref().map(|request| request.id.clone()).unwrap_or_default();
         let reply = self.submit(CommandEnvelope { request, command: command.into() }).await?;
-        // The reply has the wrong type if one request id was used for two different commands with
+        // The reply has the wrong type if one request ID was used for two different commands with
         // the same body.
         Ok(V::reply(reply).ok_or(Refusal::RequestReused(id))?)
     }
 
-    /// Proposes a command and waits for its reply. One that some server may not know yet is refused
-    /// here, and never enters the log. It is not generic, so that it is compiled once.
+    /// Proposes a command and waits for its reply. A command that some server may not support yet
+    /// is rejected here and never enters the log. Not generic, so that it is compiled only once.
     async fn submit(&self, envelope: CommandEnvelope) -> Result<Reply, ProposeError> {
         let began = Instant::now();
         let span = traces::command(envelope.command.name());
@@ -160,8 +161,8 @@ impl Ledger {
         Ok(outcome??)
     }
 
-    /// Looks at state that holds everything acknowledged by anyone before this call (a quorum
-    /// round), on any server.
+    /// Runs `look` on a state that includes every write acknowledged before this call. Works on any
+    /// server, and costs one quorum round trip.
     pub async fn linearizable_read<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
         self.read_within(READ_WITHIN, look).await
     }
@@ -173,17 +174,17 @@ impl Ledger {
         Ok(read)
     }
 
-    /// Watches the changes for which `concerns` holds, from now on. Other changes do not wake the
-    /// watcher. To miss nothing, watch first and read after.
+    /// Watches for future changes that match `concerns`. To avoid missing a change, create the
+    /// watch before reading the state.
     pub fn watch(&self, concerns: impl Fn(&Change) -> bool + Send + 'static) -> Watch {
         Watch { changes: self.consensus.watch(concerns) }
     }
 
-    /// Waits until `look` finds something. It looks at once, and after each change that `concerns`
-    /// picks.
+    /// Waits until `look` returns `Some`. Evaluates it immediately and after each change that
+    /// matches `concerns`.
     ///
     /// # Errors
-    /// [`Stopped`].
+    /// Returns [`Stopped`] if the server shuts down first.
     pub async fn until<T>(
         &self,
         concerns: impl Fn(&Change) -> bool + Send + 'static,
@@ -198,19 +199,19 @@ impl Ledger {
         }
     }
 
-    /// Watches one node from now on. Only changes of that node and of the servers wake the watcher.
-    /// To miss nothing, watch first and read after.
+    /// Watches for future changes to one node or to any server. To avoid missing a change, create
+    /// the watch before reading the state.
     pub fn watch_node(&self, id: &NodeId) -> NodeWatch {
         self.watches.watch(id.clone())
     }
 
-    /// Watches the fleet's own records, including its operators, from now on. Only their changes
-    /// wake the watcher. After the server has stopped, it is never woken.
+    /// Watches for future changes to fleet-level records, including users. The receiver is not
+    /// notified after the server has stopped.
     pub fn watch_fleet(&self) -> watch::Receiver<()> {
         self.watches.watch_fleet()
     }
 
-    /// What has changed of late.
+    /// Returns the journal of recent changes, which lets clients resume watches.
     pub fn journal(&self) -> &Journal {
         &self.watches.journal
     }
@@ -224,26 +225,26 @@ impl Deref for Ledger {
     }
 }
 
-/// A watch on changes.
+/// A subscription to state changes, created by [`Ledger::watch`].
 pub struct Watch {
     changes: Changes<State>,
 }
 
-/// The server is stopping: nothing more will change.
+/// The error returned by a watch when the server is shutting down.
 #[derive(Debug, thiserror::Error)]
 #[error("the server is stopping")]
 pub struct Stopped;
 
 impl Watch {
-    /// Waits until something of concern changed, or until changes were missed and it may have.
-    /// Several changes are told as one.
+    /// Waits until a matching change occurs, or until changes were missed. Multiple changes are
+    /// coalesced into one notification.
     pub async fn changed(&mut self) -> Result<(), Stopped> {
         self.changes.next().await.ok_or(Stopped)?;
         self.mark_seen();
         Ok(())
     }
 
-    /// The changes so far wake this watcher no more. Read the state afterwards.
+    /// Discards pending notifications. Read the state after calling this.
     pub fn mark_seen(&mut self) {
         self.changes.skip();
     }

@@ -1,4 +1,17 @@
-//! Muster's server and the operator's command line.
+//! The Muster server: a Raft-replicated service that provisions and maintains kubeadm clusters on
+//! bare metal. This crate builds the `muster` binary, whose command line is defined in
+//! `muster_cli`.
+//!
+//! - [`app`] starts a server from its [`config`] and [`identity`].
+//! - [`ledger`] is the state store. All replicated state is read and changed through it.
+//! - [`api`] serves the gRPC APIs, [`operations`] implements their use cases, and [`sessions`]
+//!   tracks connected agents.
+//! - [`conductor`] and [`kubernetes`] hold the leader's controllers and its connections to each
+//!   cluster's API.
+//! - [`peers`], [`membership`], [`joining`] and [`agreement`] handle Raft transport, membership
+//!   changes and consistency checks.
+//! - [`web`], [`boot`], [`discovery`] and [`dashboard`] serve the HTTP endpoints.
+//! - [`offline`] works on a stopped server's disk, and [`rehearse`] runs a simulated fleet.
 
 pub mod agreement;
 pub mod api;

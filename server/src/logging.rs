@@ -1,7 +1,7 @@
-//! Logs: to standard error only, as readable lines or as one flat JSON object per line.
+//! Logging to standard error, as text lines or as one flat JSON object per line.
 //!
-//! Absent on purpose: files and rotation (the service manager's work), and scrubbing. Secrets have
-//! types that cannot be printed; a filter here would only hide a leak.
+//! Log files and rotation are left to the service manager. There is deliberately no redaction
+//! filter: secrets have types that cannot be printed, and a filter would only hide a leak.
 
 mod json;
 
@@ -24,55 +24,56 @@ use crate::web::traces::{self, Traces};
 ///
 /// - openraft logs an unreachable peer several times a second. Muster logs that once.
 /// - sled 0.34.7 logs while a thread exits, which makes tracing-subscriber 0.3.23 panic. At level
-///   trace that crashed a stopping server.
+///   trace, that crashes a server during shutdown.
 /// - OpenTelemetry logs every span that it cannot export.
-/// - kube-client 5.0.0 logs unreadable responses whole, so a cluster could write anything to the
+/// - kube-client 5.0.0 logs unparsable responses in full, so a cluster could write anything to the
 ///   log.
 const QUIET: &str = "openraft=off,sled=info,opentelemetry=off,kube_client=off";
 
-/// Why logging could not start.
+/// An error initialising logging or tracing.
 #[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
-    /// `level` is no list of `target=level`.
+    /// `log.level` is not a valid list of `target=level` directives.
     #[error("log level {level:?} is not understood (such as info,openraft=warn)")]
     Level {
-        /// The level as it was given.
+        /// The configured log level.
         level: String,
-        /// What the parser says.
+        /// The parse error.
         source: tracing_subscriber::filter::ParseError,
     },
-    /// `traces` is no address.
+    /// `log.traces` is not a valid collector endpoint.
     #[error("log.traces {endpoint:?} is not understood (such as http://127.0.0.1:4317)")]
     Traces {
-        /// The address as it was given.
+        /// The configured endpoint.
         endpoint: String,
-        /// What is wrong with it.
+        /// The error from building the exporter.
         source: opentelemetry_otlp::ExporterBuildError,
     },
-    /// Something in this process logs already.
+    /// A global subscriber is already installed in this process.
     #[error("logging was started twice")]
     Twice(#[from] TryInitError),
 }
 
-/// What sends traces, if there is a collector. Hold it until the last call has ended.
+/// Creates the trace exporter if a collector is configured. Keep it alive until the last request
+/// has finished.
 ///
 /// # Errors
-/// If its address is none.
+/// Returns [`LoggingError::Traces`] if the collector endpoint is invalid.
 pub fn traces(log: &Log) -> Result<Option<Traces>, LoggingError> {
     let wrong = |source| LoggingError::Traces { endpoint: log.traces.clone(), source };
     (!log.traces.is_empty()).then(|| Traces::to(&log.traces).map_err(wrong)).transpose()
 }
 
-/// Starts logging for the whole process. `log.level` already has `MUSTER_LOG` in it
-/// ([`crate::config::Config::load`]).
+/// Installs the process-wide log subscriber. `log.level` already includes `MUSTER_LOG` (see
+/// [`crate::config::Config::load`]).
 ///
 /// # Errors
-/// [`LoggingError`].
+/// Returns a [`LoggingError`] if the level is invalid or a subscriber is already installed.
 pub fn start(log: &Log, traces: Option<&Traces>) -> Result<(), LoggingError> {
     let subscriber = subscriber(log, io::stderr)?;
     let started = match traces {
         Some(traces) => subscriber.with(traces.layer()).try_init(),
-        // Not `with(None)`: next to a filtered layer, that makes tracing-subscriber 0.3.23 create
+        // Avoid `with(None)`: next to a filtered layer, it makes tracing-subscriber 0.3.23 create
         // every span needlessly.
         None => subscriber.try_init(),
     };
@@ -100,8 +101,8 @@ where
     Ok(tracing_subscriber::registry().with(layer.with_filter(filter)))
 }
 
-/// Writes each event as one line. Events often quote foreign text, whose line breaks must not start
-/// a new log line.
+/// A formatter that writes each event as one line. Events often quote untrusted text, whose line
+/// breaks must not start a new log line.
 struct OneLine<F>(F);
 
 impl<S, N, F> FormatEvent<S, N> for OneLine<F>
@@ -124,7 +125,7 @@ where
     }
 }
 
-/// RFC 3339, UTC, milliseconds.
+/// A timestamp formatter: RFC 3339 in UTC, with millisecond precision.
 struct Milliseconds;
 
 impl FormatTime for Milliseconds {
@@ -133,7 +134,8 @@ impl FormatTime for Milliseconds {
     }
 }
 
-/// The time of a log line. It decides nothing, so it is read where it is written.
+/// Returns the timestamp for a log line. It affects no logic, so it reads the system clock
+/// directly.
 #[expect(clippy::disallowed_methods, reason = "a named clock: it only ends up in a line of text")]
 fn now() -> String {
     format!("{:.3}", jiff::Timestamp::now())
@@ -156,7 +158,8 @@ pub(crate) mod tests {
         }
     }
 
-    /// All that this thread logs as a server does by itself, until the guard is dropped.
+    /// Captures this thread's log output, at the server's default level, until the guard is
+    /// dropped.
     pub(crate) fn capture(format: LogFormat) -> (Lines, tracing::subscriber::DefaultGuard) {
         let lines = Lines::default();
         let sink = lines.clone();
@@ -187,7 +190,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     #[ignore = "e2e: slow"]
-    async fn a_collector_that_does_not_answer_is_named_once() {
+    async fn unreachable_trace_collector_is_logged_once() {
         let lines = Lines::default();
         let sink = lines.clone();
         let log = Log { traces: "http://127.0.0.1:1".to_owned(), ..Log::default() };
@@ -202,7 +205,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_line_for_people_has_time_level_target_message_and_fields() {
+    fn text_line_has_time_level_target_message_and_fields() {
         let text = logged(LogFormat::Text, "info", || {
             tracing::info!(target: "join", node = "7f3c", phase = "EtcdPermit", "phase changed");
         });
@@ -212,7 +215,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_others_say_begins_no_line_of_its_own() {
+    fn newlines_in_fields_cannot_forge_log_lines() {
         for (format, written) in
             [(LogFormat::Text, r"gone\n2026-11-22T10:00:00.000Z"), (LogFormat::Json, r"gone\n2026")]
         {
@@ -224,7 +227,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_line_for_machines_is_one_flat_object_with_lower_camel_case_names() {
+    fn json_line_is_flat_with_lower_camel_case_keys() {
         let text = logged(LogFormat::Json, "info", || {
             let span = tracing::info_span!("attempt", attempt = 3_u64, node = "outer");
             let _entered = span.enter();
@@ -242,7 +245,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_field_cannot_take_the_place_of_what_every_line_has() {
+    fn fields_cannot_override_reserved_json_keys() {
         let text = logged(LogFormat::Json, "info", || {
             tracing::info!(level = "forged", timestamp = "never", "true message");
         });
@@ -253,7 +256,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn levels_apply_per_target() {
+    fn log_levels_apply_per_target() {
         let lines = |level: &str| {
             let text = logged(LogFormat::Text, level, || {
                 tracing::error!(target: "openraft::replication", "of openraft");
@@ -268,7 +271,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_level_that_is_not_understood_is_refused() {
+    fn invalid_log_level_is_rejected() {
         let log = Log { level: "join=loud".to_owned(), ..Log::default() };
         let Err(error) = subscriber(&log, io::stderr) else { panic!("refused") };
         assert!(error.to_string().contains("join=loud"), "{error}");

@@ -1,4 +1,4 @@
-//! `muster`: parse, run, exit.
+//! Entry point of the `muster` binary.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -7,7 +7,7 @@ use clap::CommandFactory as _;
 use muster_cli::{Runners, args, exit::Exit};
 use muster_server::{app, foreground, host, joining, offline, rehearse};
 
-/// The C library's allocator took a tenth of a server's processor time.
+/// The global allocator. The C library's allocator used 10% of a server's CPU time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

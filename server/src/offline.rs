@@ -20,24 +20,26 @@ use survivor::Survivor;
 
 pub use restore::run as restore;
 
-/// Runs one of the commands.
+/// Runs a `muster storage` subcommand.
 ///
 /// # Errors
-/// A server that runs, no log, a log that is damaged, a disk that fails.
+/// Fails if the server is running, its Raft log is missing or corrupt, or a disk operation fails.
 pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     match command {
         StorageCommand::LeadAlone(args) => lead_alone::run(args).await,
-        // The command line writes the file, with what it gets from `backup`.
+        // The CLI handles this command itself: it calls `backup` and writes the file.
         StorageCommand::Backup(_) => Err(Failure::new(Exit::Failed, "this command has a runner of its own").into()),
     }
 }
 
-/// Seals a backup of this server to `public`. No approval through the log is needed: whoever has
-/// the disk and its seal key already has all the data. Returns it with the file of each
-/// cluster's newest snapshot of etcd that is sound on this disk.
+/// Creates a backup from a stopped server's disk, encrypted to `public`. Also returns the path of
+/// each cluster's newest intact etcd snapshot on this disk.
+///
+/// No approval through the Raft log is needed: anyone with the disk and its seal key already has
+/// all the data.
 ///
 /// # Errors
-/// Those of [`Survivor::open`].
+/// Returns the errors of [`Survivor::open`], or an error if the backup cannot be encrypted.
 pub async fn backup(args: StoppedArgs, public: SealingPublicKey) -> anyhow::Result<(Archive, Vec<PathBuf>)> {
     let survivor = Survivor::open(&args).await?;
     let (state, index) = (survivor.log.read(State::clone), survivor.log.last_index());

@@ -1,4 +1,5 @@
-//! Work that touches two components, one operation per file. Most take the [`Server`].
+//! The server's operations: use cases that span several components, one per module. Most take a
+//! [`Server`].
 
 use std::sync::Arc;
 
@@ -69,65 +70,64 @@ pub mod transfer_leader;
 pub mod upgrade_plan;
 pub mod urls;
 
-/// What a server holds once its seal key was found: the ledger, and if it is a voter the data keys
-/// and the fleet's CAs.
+/// Shared handles of an unsealed server: the state store and, on a voter, the data keys and the
+/// fleet's CAs.
 #[derive(Clone)]
 pub struct Server {
-    /// The fleet.
+    /// The fleet's ID.
     pub fleet: FleetId,
-    /// This server's number.
+    /// This server's ID within the fleet.
     pub id: u64,
-    /// SPIFFE id of this server, named in audit records.
+    /// This server's SPIFFE ID, as recorded in the audit log.
     pub spiffe: String,
     /// This server's certificate and key, for TLS and for signing.
     pub identity: Arc<IdentityCell>,
-    /// The replicated state, and the way to change it.
+    /// The replicated state store.
     pub ledger: Ledger,
     /// Older events and audit records, which the state no longer holds.
     pub history: History,
-    /// The rate limit on audit records for operators who are not administrators.
+    /// Rate limiter for the audit records caused by non-administrator users.
     pub audit_rate: audit_rate::AuditRate,
-    /// The public half of the fleet's authorities.
+    /// The fleet's current CA certificates.
     pub anchors: CurrentAnchors,
-    /// The fleet's keys; only a voter has them.
+    /// The fleet's data keys and CA keys. Only voters have them.
     pub keyring: Keyring,
-    /// This server's generation: how often it has started on its data directory.
+    /// This server's generation: the number of times it has started on its data directory.
     pub start: u64,
-    /// Agents attached here.
+    /// Sessions of the agents connected to this server.
     pub sessions: Sessions,
-    /// Calls the other servers.
+    /// RPC client for the other servers.
     pub peers: Client,
-    /// Where others reach this fleet, as far as the settings say.
+    /// The configured URLs at which clients reach this fleet.
     pub places: Arc<UrlSettings>,
-    /// What machines fetch that boot over the network.
+    /// The files served for network boot, by release.
     pub releases: Releases,
-    /// The snapshots of etcd on this server's disk.
+    /// The etcd snapshots on this server's disk.
     pub snapshots: snapshots::Store,
-    /// How operators sign in to its pages, if it serves them.
+    /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
-    /// Cancelled when this server stops. Handlers of streams end them then.
+    /// Cancelled at shutdown. Streaming handlers then end their streams.
     pub stopping: CancellationToken,
 }
 
 impl Server {
-    /// Where others reach this fleet now.
+    /// Returns the URLs at which clients currently reach this fleet.
     pub fn urls(&self) -> Urls {
         self.ledger.read(|state| self.places.urls(state, self.id))
     }
 
-    /// Where machines that boot over the network find their files, `http://HOST:PORT` of each
-    /// voter.
+    /// Returns each voter's network boot URL, as `http://HOST:PORT`.
     pub fn boot_urls(&self) -> Vec<String> {
         self.ledger.read(|state| self.places.boot_urls(state, self.id))
     }
 
-    /// Updates the trust anchors from the state, once the state knows this server. A new
-    /// server reads the log from its start, and must not trust CAs that were replaced since.
+    /// Updates the trust anchors from the state, once the state includes this server. A new server
+    /// replays the log from the start, and must not trust CAs that have since been replaced.
     pub fn follow_authorities(&self) {
         self.anchors.update(|| {
             let (fleet, is_recorded) =
                 self.ledger.read(|state| (state.fleet.clone(), state.servers.contains_key(&self.id)));
-            // A founder has a data key before it has a record.
+            // The fleet's first server has a data key before it has a record.
             let fleet =
                 fleet.filter(|fleet| is_recorded || fleet.epochs.values().any(|keys| keys.contains_key(&self.id)))?;
             let anchors = keyring::anchors(&fleet);
@@ -137,79 +137,79 @@ impl Server {
         });
     }
 
-    /// Pin of the root that the state names; empty before it names one.
+    /// Returns the pin of the root CA in the state, or an empty string if there is none yet.
     pub fn root_pin(&self) -> String {
         let anchors = self.anchors.get();
         let pin = self.ledger.read(|state| {
             let root = CertificateDer::from(state.fleet.as_ref()?.root.0.as_slice());
-            // The anchors follow the state a moment later. Until then the root must be parsed.
+            // The anchors lag briefly behind the state. Until they catch up, parse the root.
             if root == *anchors.root() { Some(anchors.pin()) } else { Pin::of_certificate(&root).ok() }
         });
         pin.map(|pin| pin.to_string()).unwrap_or_default()
     }
 
-    /// Checks that this server may serve agents: it votes, and has the fleet's keys and a voter's
-    /// certificate.
+    /// Checks that this server may serve agents: it must be a voter, with the fleet's keys and a
+    /// voter certificate.
     ///
     /// # Errors
-    /// [`NotAVoter`] on a learner, also during its promotion.
+    /// Returns [`NotAVoter`] on a learner, including one that is being promoted.
     pub fn require_voter(&self) -> Result<(), NotAVoter> {
         self.keys()?;
         if self.identity.peer().votes && self.ledger.votes() { Ok(()) } else { Err(NotAVoter) }
     }
 
-    /// The fleet's keys.
+    /// Returns the fleet's data keys and CA keys.
     ///
     /// # Errors
-    /// [`NotAVoter`] on a server that has none.
+    /// Returns [`NotAVoter`] if this server does not have them.
     pub fn keys(&self) -> Result<Arc<Keys>, NotAVoter> {
         self.keyring.keys().ok_or(NotAVoter)
     }
 }
 
-/// The request needs a voter, and this server is not one.
+/// The error returned when a request that needs a voter reaches a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this server is not a voter; call a voter: `muster server list` names them")]
 pub struct NotAVoter;
 
-/// The operation needs the leader, which could not be reached.
+/// The error returned when an operation needs the leader and it is unreachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("only the leader knows this, and {}", leader.map_or_else(|| "there is none now".to_owned(), |id| format!("server {id} was not reached")))]
 pub struct NotHere {
-    /// Who leads, as far as this server knows.
+    /// The ID of the last known leader, if any.
     pub leader: Option<u64>,
 }
 
-/// Why an operation was not done.
+/// An error from a server operation.
 #[derive(Debug, thiserror::Error)]
 pub enum OperationError {
-    /// The ledger did not take the command.
+    /// The command was refused or could not be committed.
     #[error(transparent)]
     Propose(#[from] ProposeError),
-    /// The caller's input is wrong.
+    /// The request has an invalid field.
     #[error("{field}: {problem}")]
     Invalid {
-        /// Path of the field.
+        /// Path of the invalid field.
         field: String,
-        /// What is wrong and what would be right.
+        /// The problem and how to fix it.
         problem: String,
     },
-    /// What was named does not exist, or names several.
+    /// The named object does not exist, or the name is ambiguous.
     #[error("{0}")]
     NotFound(String),
-    /// It can't be done in the present state; the sentence says what is missing.
+    /// A precondition is not met. The message describes which.
     #[error("{0}")]
     NotNow(String),
-    /// It needs keys that this server does not have; another server does it.
+    /// The operation needs keys that only voters have.
     #[error(transparent)]
     NotAVoter(#[from] NotAVoter),
-    /// Only the leader can do it.
+    /// The operation needs the leader, which is unreachable.
     #[error(transparent)]
     NotHere(#[from] NotHere),
-    /// The group of servers did not change.
+    /// A Raft membership change failed.
     #[error(transparent)]
     Group(#[from] MembershipError),
-    /// It was begun and did not end in time.
+    /// The operation started but did not finish in time.
     #[error("{0}")]
     Timeout(String),
     /// An internal error.
@@ -218,7 +218,7 @@ pub enum OperationError {
 }
 
 impl OperationError {
-    /// A field is wrong.
+    /// Creates an [`OperationError::Invalid`] for `field`.
     pub fn invalid(field: impl Into<String>, problem: impl ToString) -> Self {
         Self::Invalid { field: field.into(), problem: problem.to_string() }
     }

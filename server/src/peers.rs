@@ -5,16 +5,22 @@
 //!                                                                         └──────> backend
 //! ```
 //!
-//! Reading order: [`ask`] (what can be asked, and its form on the wire), [`client`] (calls other
-//! servers; a `connection` is made by `dial`, an `exchange` is a stream over it), [`service`]
-//! (answers them), [`start_check`] (peers judge whether a server that starts still has what it
-//! acknowledged), [`raft_access`] (no Raft message passes before), [`addresses`] (servers that
-//! moved), [`forwarding`] (commands a server may forward), [`backend`] (what the service has this
-//! server do), [`leader`] (how the group is doing, as its leader knows), [`logs`] (log lines that
-//! another server keeps).
+//! Suggested reading order:
 //!
-//! Absent on purpose: decisions of Raft (`consensus`), keys and payloads (`operations`), sockets
-//! and TLS of the listener (`api::listener`, put together in `app`).
+//! - [`ask`]: the request types and their wire format.
+//! - [`client`]: calls other servers. `dial` opens a `connection`, and an `exchange` is a stream on
+//!   it.
+//! - [`service`]: serves their requests.
+//! - [`start_check`]: peers verify that a starting server still has everything it acknowledged.
+//! - [`raft_access`]: blocks Raft messages until that check has passed.
+//! - [`addresses`]: tracks servers whose address has changed.
+//! - [`forwarding`]: the commands that a server may forward.
+//! - [`backend`]: the operations that the service needs from this server.
+//! - [`leader`]: the replication status reported by the leader.
+//! - [`logs`]: fetches agent logs stored on another server.
+//!
+//! Raft's logic is in `consensus`, keys and payloads are in `operations`, and the listener's
+//! sockets and TLS are in `api::listener`, assembled in `app`.
 
 pub mod addresses;
 pub mod ask;
@@ -33,20 +39,20 @@ pub mod start_check;
 pub use client::Client;
 pub use dial::Credentials;
 pub use raft_access::RaftAccess;
-// For those who call over the wire and do not enter consensus.
+// Re-exported for callers that use the peer client without depending on consensus.
 pub use muster_consensus::{Peer, ServerId, TransportError};
 
 /// Maximum bytes of one message, in either direction. Larger data is sent in chunks.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Entries are split into several messages beyond this many bytes. At 100 Mbit/s, a message of 1
-/// MiB delays the next heartbeat by a tenth of a second.
+/// Entries are split into several messages beyond this many bytes. At 100 Mbit/s, a 1 MiB message
+/// delays the next heartbeat by 0.1 s.
 pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
-/// The status code that tells the caller that another process has replaced it under the same server
-/// id. It is used for nothing else.
+/// The status code returned to a caller that has been replaced by another process with the same
+/// server id. It is used for nothing else.
 const START_IS_OVER: tonic::Code = tonic::Code::Aborted;
 /// The metadata key of the `TunnelRequest` of a `Tunnel` call.
 const TUNNEL_REQUEST: &str = "muster-tunnel-bin";
-/// Bytes of one piece of a snapshot.
+/// Maximum size of one snapshot chunk in bytes.
 pub const CHUNK_BYTES_MAX: usize = 512 * 1024;
 
 #[cfg(test)]

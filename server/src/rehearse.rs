@@ -1,7 +1,7 @@
-//! `muster demo`: takes thousands of simulated machines from power-on to Ready, with a fault
-//! half-way. The machines run in this process; the servers are separate processes, or those of an
-//! existing fleet. Everything is real (sockets, TLS, Raft, disks, the agents' own loop, journal and
-//! enrolment) except the kubeadm call itself.
+//! Implements `muster demo`: takes up to thousands of simulated machines from power-on to Ready and
+//! injects a fault halfway. The machines run in this process; the servers are child processes or
+//! belong to an existing fleet. Only the kubeadm call is simulated: sockets, TLS, Raft, disks and
+//! the agent's loop, journal and enrolment are real.
 
 mod audience;
 mod fault;
@@ -38,18 +38,19 @@ use report::Report;
 use servers::Servers;
 
 const KUBERNETES: &str = "v1.36.2";
-/// Where machines of a rehearsal say that they are: RFC 2544 keeps these addresses for tests.
+/// Control plane endpoint of the simulated cluster, in the range that RFC 2544 reserves for
+/// testing.
 const ENDPOINT: &str = "198.18.0.1:6443";
 
-/// Open files that have nothing to do with the number of machines.
+/// Number of open files needed regardless of the number of machines.
 const FILES_BESIDE: u64 = 256;
 
-/// How long a list of all machines may take: servers and ten thousand machines may share a few
-/// cores.
+/// Timeout for listing all machines. Generous, because the servers and 10,000 machines may share a
+/// few cores.
 const LIST_WITHIN: Duration = Duration::from_secs(120);
 
-/// Runs a rehearsal. Fails unless every machine became Ready and nothing was lost. `fleet` is the
-/// context of an existing fleet to use.
+/// Runs the demo, on the existing fleet of the context `fleet` if given. Fails unless every machine
+/// becomes Ready and no state is lost.
 pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<()> {
     let fault = fault_of(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;
@@ -73,8 +74,8 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     outcome
 }
 
-/// The fault to inject: the requested one, or a default. Killing or freezing the leader needs at
-/// least three servers started by the rehearsal.
+/// Returns the requested fault, or the default. Killing or freezing the leader requires at least 3
+/// servers started by the demo.
 fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
     let can_lose_leader = !args.on_fleet && args.servers >= 3;
     match args.fault {
@@ -88,8 +89,8 @@ fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
     }
 }
 
-/// Each machine has a connection, and a file now and then. The servers that are started here
-/// inherit the limit.
+/// Raises the open file limit. Each machine needs a connection and occasionally a file. Servers
+/// started by the demo inherit the limit.
 fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let needed = u64::from(nodes) + u64::from(nodes / 4) + FILES_BESIDE;
@@ -102,8 +103,8 @@ fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     Ok(setrlimit(Resource::Nofile, rustix::process::Rlimit { current: limit.maximum, ..limit })?)
 }
 
-/// Waits for Ctrl-C, SIGTERM, the end of `--timeout`, or that the watcher's terminal is closed. The
-/// servers can then be stopped with this process.
+/// Waits for Ctrl-C, SIGTERM, `--timeout`, or (if interactive) the terminal to close, so that the
+/// caller can stop the servers before exiting.
 async fn stopped(limit: Option<Duration>, is_watched: bool) -> Failure {
     let on = async |kind| match signal(kind) {
         Ok(mut signal) => signal.recv().await,
@@ -121,14 +122,15 @@ async fn stopped(limit: Option<Duration>, is_watched: bool) -> Failure {
     Failure::new(Exit::Failed, "interrupted")
 }
 
-/// The failure for something that did not happen in time.
+/// Builds a timeout failure with a hint to reduce the load.
 fn too_slow(what: String) -> Failure {
     Failure::new(Exit::Failed, what).with_next(
         "this host may be too busy. Try again, with fewer --nodes, with --fault none, or with a release build",
     )
 }
 
-/// The rehearsal's own servers fail to answer only if they get too little processor time.
+/// Adds the overloaded-host hint to an unreachable-server error. The demo's own servers only become
+/// unreachable when starved of CPU.
 fn blame_the_host(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref::<Failure>() {
         Some(failure) if failure.exit == Exit::Unreachable => too_slow(format!("{error:#}")).into(),
@@ -174,14 +176,15 @@ async fn on_own_servers(
         }
     };
     tokio::select! {
-        // First, because Ctrl-C reaches the servers too, and their end would look like a fault.
+        // Check signals first: Ctrl-C also stops the servers, and their exit would look like a
+        // failure.
         biased;
         why = stopped(args.timeout, is_watched) => if is_over.get() { Ok(()) } else { Err(why.into()) },
         outcome = Box::pin(rehearsal) => outcome.map_err(blame_the_host),
     }
 }
 
-/// Rehearses on an existing fleet, in a temporary cluster.
+/// Runs the demo on an existing fleet, in a temporary cluster.
 async fn on_fleet(
     args: &RehearseArgs,
     fault: Fault,
@@ -279,7 +282,7 @@ fn spec(cluster: &str, args: &RehearseArgs) -> ClusterSpec {
     let nodes = (1..=count).filter_map(|number| NodeName::parse(&format!("control-plane-{number}")).ok());
     let nodes = nodes.map(NamedNode::new).collect();
     let control_planes = Pool { nodes, ..pool(Role::ControlPlane, Admission::Bound, count) };
-    // A fleet that exists may be of a version without `names:`.
+    // An existing fleet may run a version that does not support `names:`.
     let names = if args.on_fleet { "" } else { "hostname" }.to_owned();
     let pools = [control_planes, Pool { names, ..pool(Role::Worker, Admission::Token, args.nodes - count) }];
     ClusterSpec {
@@ -297,8 +300,8 @@ async fn create(session: &Session, spec: &ClusterSpec) -> anyhow::Result<Cluster
     applied.cluster.context("the server's answer has no cluster")
 }
 
-/// A token for one node or, without a name, for as many as the pool wants; only its hash is sent,
-/// as by `muster token create`.
+/// Creates an enrolment token for one node or, if `node` is empty, for the whole pool. Only its
+/// hash is sent, as with `muster token create`.
 async fn token(session: &Session, cluster: &str, pool: &Pool, node: &str) -> anyhow::Result<MusterToken> {
     let token = MusterToken::generate()?;
     let request = CreateTokenRequest {
@@ -320,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_busy_host_is_blamed_for_servers_that_do_not_answer_and_not_for_what_is_lost() {
+    fn overload_hint_is_added_only_to_unreachable_errors() {
         let advice = |error| blame_the_host(error).downcast::<Failure>().ok().and_then(|failure| failure.next);
         let silent = anyhow::Error::from(Failure::new(Exit::Unreachable, "no leader")).context("server 2");
         assert!(advice(silent).unwrap().contains("fewer --nodes"));

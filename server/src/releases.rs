@@ -1,10 +1,9 @@
-//! What machines fetch when they boot over the network: the files of this release, which its
-//! package brings, and those of the release before, so that a line that was pasted somewhere still
-//! works after an upgrade.
+//! The files served for network boot. These are the current release's files, from its package, and
+//! the previous release's, so that saved boot URLs still work after an upgrade.
 //!
-//! A release is a folder with a `SHA256SUMS`, as `deploy/boot/build.sh` makes it. The package's own
-//! folder is only read; what is served is a copy in the data directory, which a later package does
-//! not take away.
+//! A release is a directory with a `SHA256SUMS` file, as built by `deploy/boot/build.sh`. The
+//! package's directory is only read. Files are served from a copy in the data directory, which
+//! survives package upgrades.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,23 +14,25 @@ use anyhow::{Context as _, bail};
 use muster_common::files;
 use sha2::{Digest as _, Sha256};
 
-/// Names the files of a release, in the form of `sha256sum`.
+/// Name of the file that lists a release's files, in `sha256sum` format.
 const SUMS: &str = "SHA256SUMS";
-/// A copy that is being made.
+/// Name of the temporary directory for a copy in progress.
 const UNFINISHED: &str = "unfinished";
-/// Releases that are kept: this one and the one before.
+/// Number of releases kept: the current and the previous one.
 const KEPT: usize = 2;
 
-/// The releases that this server hands out. Cheap to clone; empty until [`Releases::open`].
+/// The releases that this server serves for network boot. Cheap to clone. Empty until
+/// [`Releases::open`] is called.
 #[derive(Clone, Debug, Default)]
 pub struct Releases(Arc<OnceLock<Vec<Release>>>);
 
-/// The files of one release.
+/// The network boot files of one release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
-    /// Version and the beginning of the digest of all files: a name always means the same bytes.
+    /// The version plus a prefix of the digest of all files, so that a name always identifies the
+    /// same content.
     pub name: String,
-    /// Its files, by name.
+    /// The release's files.
     pub files: Vec<ReleaseFile>,
     folder: PathBuf,
 }
@@ -39,18 +40,19 @@ pub struct Release {
 /// A file of a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReleaseFile {
-    /// For instance `muster-agent-x86_64`.
+    /// The file name, such as `muster-agent-x86_64`.
     pub name: String,
-    /// SHA-256 of its content, 64 hexadecimal digits.
+    /// SHA-256 of the file's content, as 64 hexadecimal digits.
     pub sha256: String,
 }
 
 impl Releases {
-    /// Copies the release in `brought` into `kept`, and deletes all older ones except the previous.
-    /// If `brought` has no release, the kept ones are served. Reads and hashes about 20 MB.
+    /// Copies the packaged release in `brought` into `kept`, and deletes all older releases except
+    /// the previous one. If `brought` has no release, the kept ones are served. Reads and hashes
+    /// about 20 MB.
     ///
     /// # Errors
-    /// If the disk refuses. A release that is damaged is passed over, with a warning.
+    /// Returns any I/O error from `kept`. A corrupt release is logged and skipped.
     pub fn open(&self, brought: &Path, kept: &Path) -> anyhow::Result<()> {
         let releases = take_over(brought, kept)?;
         if let Some(current) = releases.first() {
@@ -61,12 +63,12 @@ impl Releases {
         Ok(())
     }
 
-    /// All of them, the present one first.
+    /// Returns all releases, the current one first.
     pub fn all(&self) -> &[Release] {
         self.0.get().map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The release of that name; `current` is the present one.
+    /// Returns the release called `name`. The name `current` selects the current release.
     pub fn find(&self, name: &str) -> Option<&Release> {
         match name {
             "current" => self.all().first(),
@@ -76,13 +78,14 @@ impl Releases {
 }
 
 impl Release {
-    /// The path of one of its files. Only listed files are ever served.
+    /// Returns the path of `file`, or `None` if the release does not list it. Only listed files are
+    /// ever served.
     pub fn path(&self, file: &str) -> Option<PathBuf> {
         self.files.iter().find(|one| one.name == file).map(|one| self.folder.join(&one.name))
     }
 
-    /// Reads a folder and checks each of its files; none if it has no `SHA256SUMS`. It is named
-    /// after `version` and its own digest.
+    /// Reads the release in `folder` and verifies each file. Returns `None` if there is no
+    /// `SHA256SUMS`. The release is named after `version` and its digest.
     fn read(folder: &Path, version: &str) -> anyhow::Result<Option<Self>> {
         let sums = folder.join(SUMS);
         if !sums.exists() {
@@ -102,7 +105,7 @@ impl Release {
         Ok(Some(Self { name, files: all, folder: folder.to_owned() }))
     }
 
-    /// Copies it below `kept`, whole or not at all.
+    /// Copies the release into `kept` atomically.
     fn copy_to(&self, kept: &Path) -> anyhow::Result<Self> {
         let (folder, unfinished) = (kept.join(&self.name), kept.join(UNFINISHED));
         remove_folder(&unfinished)?;
@@ -117,7 +120,7 @@ impl Release {
     }
 }
 
-/// A line of `sha256sum`: the digest, two characters, the name.
+/// Parses a line of `sha256sum` output: the digest, a 2-character separator, and the file name.
 fn parse(line: &str) -> anyhow::Result<ReleaseFile> {
     let is_plain = |name: &str| {
         let good = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
@@ -163,8 +166,8 @@ fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
     Ok(releases)
 }
 
-/// The kept releases, newest first. Damaged folders are removed; the current release is copied
-/// again from the package.
+/// Returns the kept releases, newest first. Removes corrupt directories; the current release is
+/// then copied again from the package.
 fn before(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
     let mut found: Vec<(SystemTime, Release)> = Vec::new();
     for entry in fs::read_dir(kept)? {
@@ -187,7 +190,7 @@ fn before(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>
 mod tests {
     use super::*;
 
-    /// A package's folder with one agent.
+    /// Creates a package directory with one agent binary.
     fn mk_package(agent: &str) -> tempfile::TempDir {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("muster-agent-x86_64"), agent).unwrap();
@@ -207,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn an_upgrade_keeps_the_release_before_and_no_older_one() {
+    fn upgrade_keeps_only_previous_release() {
         let data = tempfile::tempdir().unwrap();
         let kept = data.path().join("boot");
         for (agent, served) in [
@@ -216,7 +219,7 @@ mod tests {
             ("three", vec!["three", "two"]),
             ("two", vec!["two", "three"]),
         ] {
-            // The package that brought an earlier one is gone.
+            // Each earlier release's package has already been deleted.
             assert_eq!(agents(&open(mk_package(agent).path(), &kept)), served);
         }
         let without = open(Path::new("/does/not/exist"), &kept);
@@ -225,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_not_served() {
+    fn corrupt_file_is_not_served() {
         let data = tempfile::tempdir().unwrap();
         let kept = data.path().join("boot");
         let package = mk_package("agent");
@@ -238,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn only_files_that_the_list_names_are_found() {
+    fn only_listed_files_are_found() {
         let (data, package) = (tempfile::tempdir().unwrap(), mk_package("agent"));
         let releases = open(package.path(), &data.path().join("boot"));
         let current = releases.find("current").unwrap();

@@ -1,5 +1,5 @@
-//! Which agents are attached to this server, and the last lines they sent. Not replicated: a stream
-//! belongs to the server that holds it.
+//! Tracks the agents connected to this server, and their recent output. This is not replicated:
+//! each stream belongs to the server that holds it.
 
 use serde::{Deserialize, Serialize};
 use std::{
@@ -14,30 +14,30 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Lines kept per node: a whole `kubeadm init -v` is about 400.
+/// Maximum number of output lines kept per node. A whole `kubeadm init -v` prints about 400.
 const LINES_MAX: usize = 1_000;
-/// Maximum nodes whose lines are kept. With lines of up to 1 KiB, that is 256 MiB at worst. The
-/// node that has been silent longest is dropped first.
+/// Maximum number of nodes whose output is kept. With lines of up to 1 KiB, that is at most 256
+/// MiB. The node with the least recent output is evicted first.
 const NODES_WITH_LINES_MAX: usize = 256;
-/// How long a claim waits for an agent to offer its next tunnel.
+/// Timeout for an agent to offer its next tunnel when one is claimed.
 const TUNNEL_WAIT: Duration = Duration::from_secs(4);
 
-/// A line of a node's output, scrubbed by its agent.
+/// A line of a node's output, with secrets redacted by its agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutputLine {
-    /// Grows by one per line and node.
+    /// The line's sequence number, counted per node.
     pub sequence: u64,
-    /// When it arrived, milliseconds since the Unix epoch.
+    /// Time at which the line arrived, in Unix milliseconds.
     pub at_ms: u64,
-    /// Step id.
+    /// ID of the step that printed the line.
     pub step: String,
-    /// The text.
+    /// The text of the line.
     pub text: String,
 }
 
 impl Session {
-    /// Attaches this session and ends an older one of the same node, since a node has one agent.
-    /// Call it only after the fleet has accepted the agent as the node's.
+    /// Makes this session the node's current one, and cancels any older session, since a node has
+    /// only one agent. Call only after the fleet has accepted the agent as the node's.
     pub fn take_place(&self) {
         let mut streams = self.sessions.inner.streams.lock();
         streams.attachments += 1;
@@ -51,7 +51,7 @@ impl Session {
     }
 }
 
-/// Handle to the attached agents of this server.
+/// A handle to the registry of agents connected to this server.
 #[derive(Clone, Default)]
 pub struct Sessions {
     inner: Arc<Inner>,
@@ -59,7 +59,7 @@ pub struct Sessions {
 
 #[derive(Default)]
 struct Inner {
-    // Held for map operations only, never over an await.
+    // Locked only for map operations, never across an await.
     streams: Mutex<Streams>,
     lines: Mutex<BTreeMap<NodeId, VecDeque<OutputLine>>>,
     logged: watch::Sender<u64>,
@@ -75,13 +75,13 @@ struct Streams {
     by_node: BTreeMap<NodeId, (u64, CancellationToken)>,
 }
 
-/// One stream; detaches when dropped.
+/// One agent's stream. It is unregistered on drop.
 pub struct Session {
     sessions: Sessions,
     node: NodeId,
-    /// Its number among the streams of this start.
+    /// The session's sequence number since this server started.
     pub number: u64,
-    /// Cancelled when a newer stream of the same node takes over.
+    /// Cancelled when a newer stream of the same node replaces this one.
     pub replaced: CancellationToken,
 }
 
@@ -93,17 +93,17 @@ impl Sessions {
         Session { sessions: self.clone(), node: node.clone(), number: streams.last, replaced: CancellationToken::new() }
     }
 
-    /// How many agents have attached since this server started. Refused ones do not count.
+    /// Returns the number of agent connections accepted since this server started.
     pub fn attachments(&self) -> u64 {
         self.inner.streams.lock().attachments
     }
 
-    /// The nodes attached now.
+    /// Returns the nodes whose agents are currently connected to this server.
     pub fn attached(&self) -> BTreeSet<NodeId> {
         self.inner.streams.lock().by_node.keys().cloned().collect()
     }
 
-    /// Keeps an idle tunnel of a node until it is claimed. An earlier one is closed.
+    /// Stores a node's idle tunnel until it is claimed, closing any earlier one.
     pub fn offer_tunnel(&self, node: &NodeId, tunnel: Tunnel) {
         let mut tunnels = self.inner.tunnels.lock();
         tunnels.retain(|_, idle| !idle.is_closed());
@@ -111,7 +111,7 @@ impl Sessions {
         self.inner.offered.send_replace(());
     }
 
-    /// Takes the idle tunnel of a node; `None` if it offers none within a few seconds.
+    /// Takes a node's idle tunnel. Returns `None` if the node does not offer one within 4 seconds.
     pub async fn claim_tunnel(&self, node: &NodeId) -> Option<Tunnel> {
         let mut offered = self.inner.offered.subscribe();
         let claim = async {
@@ -125,7 +125,7 @@ impl Sessions {
         timeout(TUNNEL_WAIT, claim).await.ok()?
     }
 
-    /// Keeps lines of a node; the oldest fall off.
+    /// Appends output lines for a node, evicting the oldest lines beyond the limit.
     pub fn log(&self, node: &NodeId, step: &str, lines: Vec<String>, at_ms: u64) {
         let mut all = self.inner.lines.lock();
         let kept = all.entry(node.clone()).or_default();
@@ -145,19 +145,19 @@ impl Sessions {
         self.inner.logged.send_modify(|count| *count += 1);
     }
 
-    /// Lines of a node after a sequence number.
+    /// Returns a node's output lines after `sequence`.
     pub fn lines_after(&self, node: &NodeId, sequence: u64) -> Vec<OutputLine> {
         let all = self.inner.lines.lock();
         let kept = all.get(node).into_iter().flatten();
         kept.filter(|line| line.sequence > sequence).cloned().collect()
     }
 
-    /// The same; waits up to `wait` for the first.
+    /// Returns a node's output lines after `sequence`, waiting up to `wait` for the first one.
     pub async fn next_lines(&self, node: &NodeId, sequence: u64, wait: Duration) -> Vec<OutputLine> {
         let mut logged = self.inner.logged.subscribe();
         let first = async {
             loop {
-                // Before reading, so that a line that arrives afterwards wakes this loop.
+                // Mark before reading, so that a line that arrives afterwards wakes this loop.
                 logged.mark_unchanged();
                 let lines = self.lines_after(node, sequence);
                 if !lines.is_empty() || logged.changed().await.is_err() {
@@ -169,7 +169,7 @@ impl Sessions {
     }
 }
 
-/// The node that has been silent longest, other than the one that speaks now.
+/// Returns the node with the least recent output, excluding `speaks`.
 fn oldest(all: &BTreeMap<NodeId, VecDeque<OutputLine>>, speaks: &NodeId) -> Option<NodeId> {
     let silent = all.iter().filter(|(node, _)| *node != speaks);
     silent.min_by_key(|(_, lines)| lines.back().map_or(0, |line| line.at_ms)).map(|(node, _)| node.clone())
@@ -189,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_newer_stream_replaces_the_older_and_outlives_its_end() {
+    fn newer_stream_replaces_older_and_survives_its_drop() {
         let (sessions, node) = (Sessions::default(), NodeId::from("n"));
         let (old, new) = (sessions.open(&node), sessions.open(&node));
         assert!(sessions.attached().is_empty());
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_bounded_and_numbered() {
+    fn output_lines_are_bounded_and_numbered() {
         let (sessions, node) = (Sessions::default(), NodeId::from("n"));
         sessions.log(&node, "init", (0..LINES_MAX + 5).map(|n| n.to_string()).collect(), 1);
         let lines = sessions.lines_after(&node, 0);

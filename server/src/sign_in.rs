@@ -1,9 +1,9 @@
-//! Sign-in for this server's dashboard: one-time codes with which an operator signs in on another
-//! device, and the cookies that browsers then keep. Both are random, stored only as hashes, and
-//! lost when the server stops.
+//! Sign-in for this server's dashboard: the one-time codes with which a user signs in on another
+//! device, and the session cookies that browsers then keep. Both are random, stored only as hashes,
+//! and lost when the server stops.
 //!
-//! Absent on purpose: rights. Each call of a signed-in browser is checked like any other call of
-//! that operator.
+//! This module does no authorisation. Each call from a signed-in browser is checked like any other
+//! call by that user.
 
 mod kept;
 
@@ -18,21 +18,22 @@ pub use kept::{ExpiringMap, NoRandomness};
 
 use crate::web::certificate::WebCertificate;
 
-/// How long a code works: to walk to the rack, and no longer.
+/// Lifetime of a sign-in code: long enough to walk to the rack.
 pub const CODE_LIVES: Duration = Duration::from_secs(10 * 60);
-/// Maximum live codes. Beyond that, the one that expires first is dropped.
+/// Maximum number of live codes. When it is exceeded, the code that expires first is evicted.
 const CODES_MAX: usize = 256;
-/// Maximum wrong codes per network in [`WRONG_WITHIN`]. A 128-bit code cannot be guessed anyway.
+/// Maximum number of failed attempts per network within [`WRONG_WITHIN`]. A 128-bit code cannot be
+/// guessed anyway.
 const WRONG_MAX: u32 = 20;
-/// See [`WRONG_MAX`].
+/// Time window over which failed attempts are counted for [`WRONG_MAX`].
 const WRONG_WITHIN: Duration = Duration::from_secs(60);
-/// Maximum networks whose wrong codes are counted. Further ones are not limited, so that an
-/// attacker with many networks cannot lock operators out.
+/// Maximum number of networks whose failed attempts are tracked. Further networks are not limited,
+/// so that an attacker with many networks cannot lock users out.
 const GUESSING_MAX: usize = 4_096;
 
-/// The way to the pages of a server that serves them.
+/// The issuer of one-time sign-in links for this server's dashboard.
 pub struct SignIn {
-    /// `https://HOST:PORT`, as other devices reach it.
+    /// The dashboard's `https://HOST:PORT` URL, as reached from other devices.
     url: String,
     certificate: Arc<WebCertificate>,
     // Both are locked only for a map operation.
@@ -40,28 +41,29 @@ pub struct SignIn {
     wrong: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
 }
 
-/// Why there is no link.
+/// An error creating a sign-in link.
 #[derive(Debug, thiserror::Error)]
 pub enum NoLink {
-    /// The web certificate has expired. Browsers would warn, and people must not get used to that.
+    /// The dashboard's certificate has expired. Browsers would show a warning, which users must not
+    /// learn to ignore.
     #[error("{0}")]
     RunOut(String),
-    /// There can be no code.
+    /// The random number generator failed.
     #[error(transparent)]
     NoRandomness(#[from] NoRandomness),
 }
 
-/// Why a code was refused.
+/// The reason a sign-in code was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// It was never made, was used, or has run out.
+    /// The code does not exist, was already used, or has expired.
     Unknown,
-    /// Too many wrong ones came from there.
+    /// The client's network has made too many failed attempts.
     TooMany,
 }
 
 impl SignIn {
-    /// For pages at that `HOST:PORT`, where browsers are shown this certificate.
+    /// Creates the issuer for a dashboard served at `authority` (`HOST:PORT`) with `certificate`.
     #[must_use]
     pub fn new(authority: &str, certificate: Arc<WebCertificate>) -> Self {
         let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
@@ -75,15 +77,16 @@ impl SignIn {
         Self { url, certificate, codes: Mutex::new(ExpiringMap::new(CODES_MAX)), wrong: Mutex::default() }
     }
 
-    /// The certificate that browsers are shown.
+    /// Returns the dashboard's TLS certificate.
     pub fn certificate(&self) -> &Arc<WebCertificate> {
         &self.certificate
     }
 
-    /// A link that signs this operator in once, within [`CODE_LIVES`].
+    /// Creates a link that signs the user `operator` in once, within [`CODE_LIVES`].
     ///
     /// # Errors
-    /// [`NoLink`].
+    /// Returns [`NoLink`] if the dashboard's certificate has expired or the random number generator
+    /// fails.
     pub fn link(&self, operator: &Peer) -> Result<String, NoLink> {
         if let Some(why) = self.certificate.has_run_out() {
             return Err(NoLink::RunOut(why));
@@ -92,10 +95,11 @@ impl SignIn {
         Ok(format!("{}/sign-in?code={code}", self.url))
     }
 
-    /// The operator for whom that code was made. It then works no more.
+    /// Consumes a sign-in code and returns the user that it was issued to.
     ///
     /// # Errors
-    /// [`Refused`].
+    /// Returns [`Refused`] if the code is invalid, or the network of `from` has made too many
+    /// failed attempts.
     pub fn redeem(&self, code: &str, from: IpAddr) -> Result<Peer, Refused> {
         let (now, from) = (Instant::now(), network(from));
         let mut wrong = self.wrong.lock();

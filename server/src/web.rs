@@ -1,14 +1,14 @@
-//! What is public over plain HTTP: `/livez`, `/readyz`, `/healthz` and `/metrics`, and the pages
-//! that the caller adds. Never a secret, never a name of a machine.
+//! The public plain-HTTP listener: `/livez`, `/readyz`, `/healthz`, `/metrics` and any routes that
+//! the caller adds. It never exposes secrets or machine names.
 //!
-//! Reading order: [`health`] (who says what is well), [`metrics`] (every name and how it is
-//! recorded), [`fleet`] (figures taken from the replicated state), [`grpc`] (figures of each call),
-//! [`traces`] (spans for a collector), `connection` (HTTP on one connection, which `discovery` and
-//! `dashboard` speak too, behind a [`certificate`]), [`places`] (how many connections are held,
-//! here and elsewhere).
+//! Reading order: [`health`] (liveness and readiness checks), [`metrics`] (metric names and
+//! recording), [`fleet`] (metrics from the replicated state), [`grpc`] (per-call metrics),
+//! [`traces`] (OpenTelemetry spans), `connection` (HTTP on one connection, also used by `discovery`
+//! and `dashboard` with a [`certificate`]), [`places`] (connection limits, also used by other
+//! listeners).
 //!
-//! Absent on purpose: TLS and callers (whatever needs to know who asks belongs on another
-//! listener), and the fleet's pages, which show names: `dashboard` has them.
+//! This listener intentionally has no TLS or authentication. Endpoints that need the caller's
+//! identity belong on another listener, and pages that show names belong in `dashboard`.
 
 pub mod certificate;
 pub(crate) mod connection;
@@ -45,25 +45,25 @@ use places::{ConnectionSlot, ConnectionSlots};
 /// Maximum open connections, including those that have sent no request yet. Those are closed within
 /// seconds.
 pub(crate) const OPEN_MAX: usize = 16_384;
-/// The same from one network.
+/// Maximum open connections from one network.
 const OPEN_PER_NETWORK_MAX: usize = 4_096;
 /// Maximum connections that have sent a request: enough for many machines that download at once
 /// after a power cut, plus the scrapers.
 pub(crate) const CONNECTIONS_MAX: usize = 4_096;
-/// The same limit per network, which may hold a rack. One host must not be able to make this server
-/// look dead to its load balancer.
+/// Maximum connections from one network (possibly a whole rack) that have sent a request. One host
+/// must not be able to make this server look dead to its load balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
-/// The check that fails on every server while there is no majority. Load balancers should skip it
-/// with `?exclude=majority`: agent streams survive a lost majority, and no other server would be
-/// better.
+/// Name of the readiness check that fails on every server while there is no quorum. Load balancers
+/// should skip it with `?exclude=majority`: agent streams survive a loss of quorum, and no other
+/// server would be better.
 pub const MAJORITY: &str = "majority";
 /// Pause after a failed `accept`, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves health, metrics and `pages` on `listener` until `shutdown`; answers under way are
-/// finished within two seconds.
+/// Serves health checks, metrics and `pages` on `listener` until `shutdown`. In-flight responses
+/// then get 2 seconds to finish.
 pub async fn serve(
     listener: TcpListener,
     health: Health,
@@ -91,8 +91,8 @@ pub async fn serve(
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
-/// Serves plain HTTP on a listener that has no TLS key yet; its `/readyz` says why. Runs until it
-/// is dropped.
+/// Serves only `/readyz`, over plain HTTP, on a listener that has no TLS key yet, so that clients
+/// can see why it is not ready. Runs until the future is dropped.
 pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
     let health = health.clone();
     let router = Router::new().route("/readyz", get(move |query| told("readyz", health.readiness(), query)));
@@ -108,7 +108,7 @@ pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
     }
 }
 
-/// How many connections a listener holds.
+/// The connection limits of a listener.
 struct Room {
     open: ConnectionSlots,
     asking: Arc<ConnectionSlots>,
@@ -176,8 +176,8 @@ fn router(health: Health, metrics: PrometheusHandle) -> Router {
         .route("/metrics", get(move || scraped(metrics.clone())))
 }
 
-/// The answer in Kubernetes' form: `ok`, or a line per check when one failed or `?verbose` asks for
-/// it. `?exclude=NAME` leaves a check out.
+/// Renders checks in the Kubernetes format: `ok`, or one line per check if one failed or `?verbose`
+/// is set. `?exclude=NAME` skips a check.
 async fn told(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Result<Response, Infallible> {
     let query = query.0.unwrap_or_default();
     let asks = |wanted: &str| query.split('&').any(|part| part == wanted);
@@ -197,7 +197,7 @@ async fn told(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Re
 }
 
 async fn scraped(metrics: PrometheusHandle) -> Response {
-    // Rendering walks every series: not on a thread that also answers agents.
+    // Rendering walks every series, so keep it off the threads that serve agents.
     let text = tokio::task::spawn_blocking(move || {
         metrics_process::Collector::default().collect();
         metrics.render()

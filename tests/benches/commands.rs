@@ -1,10 +1,10 @@
-//! How many commands one server makes durable in a second, and how long each waits: through the
-//! ledger's own path, that is batcher, Raft, storage with its fsync, state and reply. The command
-//! is an enrolment: a rack of machines that boots at once sends nothing else, and a machine that
-//! waits for approval sends it again whenever it reconnects.
+//! Benchmarks the throughput and latency of durable commands on a single server. Commands take the
+//! state store's full write path: batcher, Raft, storage with fsync, state machine and reply. The
+//! command is an enrolment, because a booting rack sends nothing else and a machine awaiting
+//! approval resends it on every reconnect.
 //!
-//! `cargo bench -p muster-tests --bench commands [-- DIRECTORY]`: the directory decides which disk
-//! is measured.
+//! Run with `cargo bench -p muster-tests --bench commands [-- DIRECTORY]`. The directory selects
+//! the disk to measure.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,15 +19,15 @@ use muster_state::{Bytes, Digest, NodeId};
 use muster_tests::percentile;
 use tokio::task::JoinSet;
 
-/// Commands under way at once, one row each.
+/// Numbers of in-flight commands. Each produces one row of results.
 const CONCURRENCY: [usize; 4] = [1, 16, 128, 1000];
-/// How long a row is measured.
+/// Measurement time per row of results.
 const ROW: Duration = Duration::from_secs(10);
-/// Machines that enrol, again and again; one number fits a byte of a key.
+/// Number of machines that enrol repeatedly. Each machine's index must fit in a `u8`.
 const MACHINES: usize = 200;
 
 fn main() -> Result<()> {
-    // Cargo adds `--bench`.
+    // Skip flags, because Cargo passes `--bench`.
     let directory = std::env::args().skip(1).find(|argument| !argument.starts_with("--"));
     let home = match directory {
         Some(directory) => tempfile::tempdir_in(directory),
@@ -81,7 +81,7 @@ async fn row(ledger: &Ledger, concurrency: usize) -> Result<()> {
     Ok(())
 }
 
-/// Enrols the same machine, one time after the other, until the row ends.
+/// Enrols one machine in a loop until the deadline and returns the latency of each command.
 async fn work(ledger: Ledger, worker: usize, until: Instant) -> Result<Vec<Duration>> {
     let enrol = mk_enrol(worker % MACHINES)?;
     let mut waits = Vec::new();

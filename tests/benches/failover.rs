@@ -1,21 +1,21 @@
-//! How long nothing is acknowledged when the server that leads is lost, and whether a disk that
-//! stalls costs an election.
+//! Measures write unavailability after the leader is lost, and checks whether disk stalls trigger
+//! elections.
 //!
-//! `cargo bench -p muster-tests --bench failover [-- --kills 100 --cuts 20 --downloads 3
-//! --soak-minutes 10]`. Three servers, each a process of its own, with TLS, gRPC and fsync, on
-//! loopback, and operators who change something all the time on all three of them.
+//! Run with `cargo bench -p muster-tests --bench failover [-- --kills 100 --cuts 20 --downloads 3
+//! --soak-minutes 10]`. Three server processes run on loopback with TLS, gRPC and fsync, while
+//! clients write continuously to all three.
 //!
-//! - Fail-over: `kill -9` of the leader; the figure is the longest time in which no operator got
-//!   anything acknowledged, from the kill until the killed server was back and had caught up.
-//! - The same with a leader whose packets are dropped: nothing tells the others that it is gone.
-//!   Wants root, for networks of its own.
-//! - Downloads: a thousand machines fetch their agent from the leader at once; the figure is the
-//!   longest time in which it heard of no majority, beside the terms that began.
-//! - Soak: every few seconds the disk of one server, in turn, takes half a second longer to
-//!   synchronise, as a disk behind a busy controller does. Nobody is killed, so each new term is a
-//!   needless election.
+//! - Failover: kills the leader with SIGKILL. Reports the longest interval without an acknowledged
+//!   write, between the kill and the moment the restarted server has caught up.
+//! - Partition: the same, but the leader's packets are dropped, so its peers see no connection
+//!   reset. Requires root for network namespaces.
+//! - Downloads: 1,000 machines download the agent from the leader at once. Reports the leader's
+//!   longest time without a quorum acknowledgement, and the number of new terms.
+//! - Soak: every few seconds, one server's fsync takes an extra 500 ms, as behind a busy disk
+//!   controller. The servers take turns. No server is killed, so every new term is a spurious
+//!   election.
 //!
-//! In all of them everything that was acknowledged must be there at the end, on each server.
+//! Every acknowledged write must be present on every server at the end.
 
 use std::path::PathBuf;
 use std::thread::sleep;
@@ -28,43 +28,44 @@ use muster_tests::network::Network;
 use muster_tests::{Archive, FailOver, FailOverTest, Fleet, Pace, ServerSettings, percentile};
 
 const SERVERS: usize = 3;
-/// About 400 changes a second, one of ten a token: a fleet keeps 50,000.
+/// About 400 writes per second. Only 1 in 10 creates a token, because a fleet stores at most 50,000
+/// tokens.
 const PACE: Pace = Pace { operators: 16, each: Duration::from_millis(40), per_token: 10 };
-/// Between two outages of a network. TCP sends lost packets again at growing intervals, so a
-/// connection may be silent for as long again as the outage was.
+/// Recovery time between network partitions. TCP retransmits with exponential backoff, so a
+/// connection can stay silent after a partition for as long as the partition lasted.
 const CALM: Duration = Duration::from_secs(3);
-/// What a stalled disk takes longer.
+/// Extra latency of a stalled fsync.
 const STALL: Duration = Duration::from_millis(500);
-/// For so long each synchronisation that begins is stalled: one after the other, so it is one.
+/// Window in which every new fsync is stalled. Fsyncs are sequential, so only one is affected.
 const STALL_WINDOW: Duration = Duration::from_millis(250);
-/// Between two stalls.
+/// Interval between disk stalls.
 const STALL_EVERY: Duration = Duration::from_secs(5);
-/// Machines that boot at the same moment.
+/// Number of machines that boot simultaneously.
 const MACHINES: u16 = 1_000;
-/// The most that a machine may have to download beyond its image.
+/// Maximum number of bytes that a machine downloads in addition to its OS image.
 const AGENT_BYTES: usize = 3 * 1024 * 1024;
-/// Between two looks at how long the leader has heard of no majority.
+/// Interval between samples of the leader's quorum acknowledgement age.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Flushes that took longer than this were stalled; a bucket of the servers' own metrics.
+/// Histogram bucket of flushes that took at most 250 ms. Slower flushes count as stalled.
 const STALLED: &str = "muster_storage_flush_duration_seconds_bucket{le=\"0.25\"}";
 const FLUSHES: &str = "muster_storage_flush_duration_seconds_count";
 
-/// Measures fail-over.
+/// Measure leader failover
 #[derive(Debug, Parser)]
 struct Args {
-    /// Leaders that are killed
+    /// Number of leaders to kill
     #[arg(long, default_value_t = 100)]
     kills: usize,
-    /// Leaders whose packets are dropped
+    /// Number of leaders to isolate by dropping their packets
     #[arg(long, default_value_t = 20)]
     cuts: usize,
-    /// How often a thousand machines fetch their agent from the leader
+    /// Number of rounds in which 1,000 machines download the agent from the leader
     #[arg(long, default_value_t = 3)]
     downloads: usize,
-    /// Length of the soak
+    /// Duration of the soak test, in minutes
     #[arg(long, default_value_t = 10)]
     soak_minutes: u64,
-    /// Given by cargo
+    /// Ignored flag that Cargo passes
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -95,7 +96,7 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// Loses so many leaders, one after the other.
+/// Removes the leader `times` times by calling `lose`, and prints the failover times.
 fn lose_leaders(
     fleet: Fleet,
     how: &str,
@@ -200,7 +201,7 @@ fn download(times: usize) -> Result<()> {
     Ok(())
 }
 
-/// Flushes of all logs that took longer than a stall may be mistaken for.
+/// Returns the number of log flushes on all servers that were slow enough to count as stalled.
 fn stalled(fleet: &Fleet) -> Result<f64> {
     let of = |number| Ok(fleet.figure(number, FLUSHES)? - fleet.figure(number, STALLED)?);
     (0..SERVERS).map(of).sum()

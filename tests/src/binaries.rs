@@ -1,4 +1,4 @@
-//! The programs under test, built once per test process by the same cargo, in the same profile and
+//! Builds the binaries under test once per test process, with the test's own cargo, profile and
 //! target directory.
 
 use std::path::{Path, PathBuf};
@@ -7,23 +7,25 @@ use std::sync::OnceLock;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 
-/// Where the programs lie.
+/// Paths of the binaries under test.
 #[derive(Clone, Debug)]
 pub struct Binaries {
-    /// The server and command line.
+    /// The `muster` binary: server and CLI.
     pub muster: PathBuf,
-    /// The agent.
+    /// The `muster-agent` binary.
     pub agent: PathBuf,
 }
 
 static BUILT: OnceLock<Result<Binaries, String>> = OnceLock::new();
 
-/// The programs, brought up to date first. Cargo's own lock on the target directory keeps test
-/// processes apart; whoever comes second finds everything fresh. Those in the folder
-/// `MUSTER_PROGRAMS`, if that is set: a release, as packages have it.
+/// Builds the binaries if necessary and returns their paths. Cargo's lock on the target directory
+/// serializes concurrent test processes.
+///
+/// If `MUSTER_PROGRAMS` is set, returns the prebuilt binaries in that directory instead, such as
+/// those of a packaged release.
 ///
 /// # Errors
-/// If they do not build.
+/// Fails if the build fails or `MUSTER_PROGRAMS` lacks a binary.
 pub fn binaries() -> Result<&'static Binaries> {
     let built = BUILT.get_or_init(|| build().map_err(|error| format!("{error:#}")));
     built.as_ref().map_err(|error| anyhow!("{error}"))
@@ -50,7 +52,8 @@ fn build() -> Result<Binaries> {
     Ok(Binaries { muster: find("muster")?, agent: find("muster-agent")? })
 }
 
-/// The profile of this very test: its executable lies in `target/<directory of the profile>/deps`.
+/// Returns the Cargo profile of the running test, derived from its path `target/<profile
+/// directory>/deps`.
 fn profile() -> Result<String> {
     let exe = std::env::current_exe()?;
     let directories = exe.ancestors().skip(1).filter_map(Path::file_name).map(|name| name.to_string_lossy());
@@ -71,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_path_of_a_program_is_read_from_cargos_own_messages() {
+    fn binary_path_is_read_from_cargo_json_messages() {
         let messages = concat!(
             r#"{"reason":"compiler-artifact","target":{"name":"muster","kind":["lib"]},"executable":null}"#,
             "\nnot json\n",

@@ -1,4 +1,4 @@
-//! Headless Chromium on the fleet's pages, driven as a person would: it clicks what is to be seen.
+//! Drives the web dashboard in headless Chromium through WebDriver.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use crate::eventually::eventually_async;
 use crate::process::{Process, command, tool};
 
-/// A browser starts within this.
+/// Timeout for the browser to start, and for an element to appear.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
-/// What every browser is told: to be a guest that asks nobody else for anything.
+/// Arguments for every Chromium instance: headless, with no background network traffic.
 const ARGUMENTS: [&str; 7] = [
     "--headless=new",
     "--disable-gpu",
@@ -25,17 +25,17 @@ const ARGUMENTS: [&str; 7] = [
     "--disable-sync",
 ];
 
-/// The key, as WebDriver has it (W3C WebDriver, 17.4.2).
+/// WebDriver's code point for the Enter key (W3C WebDriver, 17.4.2).
 const ENTER: &str = "\u{E007}";
 
-/// A browser of its own, without cookies.
+/// A headless Chromium instance with a fresh profile.
 pub struct Browser {
     client: Client,
     home: PathBuf,
     _driver: Process,
 }
 
-/// What the browser's console said.
+/// The WebDriver command that fetches the browser's console log.
 #[derive(Debug)]
 struct ConsoleLog;
 
@@ -49,7 +49,7 @@ impl WebDriverCompatibleCommand for ConsoleLog {
     }
 }
 
-/// A command of Chromium's DevTools protocol, with its parameters.
+/// A Chromium DevTools protocol command with its parameters.
 #[derive(Debug)]
 struct DevTools(Value);
 
@@ -67,25 +67,25 @@ impl Browser {
     /// Starts a headless Chromium.
     ///
     /// # Errors
-    /// If Chromium is not installed or does not start.
+    /// Fails if Chromium or chromedriver is not installed or does not start.
     pub async fn start(home: &Path) -> Result<Self> {
         Self::start_with(home, &[]).await
     }
 
-    /// Like [`Browser::start`], with more arguments for Chromium.
+    /// Starts a headless Chromium with the additional command-line arguments in `more`.
     ///
     /// # Errors
-    /// If Chromium is not installed or does not start.
+    /// Fails if Chromium or chromedriver is not installed or does not start.
     pub async fn start_with(home: &Path, more: &[&str]) -> Result<Self> {
         tool("chromium")?;
         let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let mut driver = command(&tool("chromedriver")?, home);
-        // Chromium leaves folders where temporary files go.
+        // Chromium leaves directories behind in `TMPDIR`.
         driver.arg(format!("--port={port}")).env("TMPDIR", home);
         let driver = Process::start(driver, "", &home.join("chromedriver.log"))?;
         let mut arguments: Vec<String> = ARGUMENTS.iter().chain(more).map(|&word| word.to_owned()).collect();
         arguments.push(format!("--user-data-dir={}", home.join("browser").display()));
-        // Chromium does not start as root with its sandbox, and nobody else needs to do without.
+        // Chromium refuses to start as root with its sandbox enabled.
         arguments.extend(rustix::process::geteuid().is_root().then(|| "--no-sandbox".to_owned()));
         let wanted = json!({"goog:chromeOptions": {"args": arguments}, "goog:loggingPrefs": {"browser": "ALL"}});
         let Value::Object(wanted) = wanted else { unreachable!("the literal is an object") };
@@ -97,98 +97,100 @@ impl Browser {
         Ok(Self { client: client.await?, home: home.to_owned(), _driver: driver })
     }
 
-    /// Opens a page.
+    /// Navigates to `url`.
     ///
     /// # Errors
-    /// If the browser can't.
+    /// Fails if the navigation fails.
     pub async fn open(&self, url: &str) -> Result<()> {
         Ok(self.client.goto(url).await?)
     }
 
-    /// Opens a page in a tab of its own, and goes there.
+    /// Opens `url` in a new tab and switches to that tab.
     ///
     /// # Errors
-    /// If the browser can't.
+    /// Fails if the tab cannot be opened or the navigation fails.
     pub async fn open_beside(&self, url: &str) -> Result<()> {
         let tab = self.client.new_window(true).await?;
         self.client.switch_to_window(tab.handle).await?;
         self.open(url).await
     }
 
-    /// Presses Enter on the first link or button that a CSS selector finds, once there is one. A
-    /// page that changes moves nothing away under a key.
+    /// Waits for an element that matches the CSS selector and presses Enter on it. Unlike a click,
+    /// a key press cannot miss when the layout shifts.
     ///
     /// # Errors
-    /// If there is none in time.
+    /// Fails if no element matches within the timeout.
     pub async fn press(&self, selector: &str) -> Result<()> {
         let found = self.client.wait().at_most(STARTS_WITHIN).for_element(Locator::Css(selector)).await;
         found.with_context(|| selector.to_owned())?.send_keys(ENTER).await.with_context(|| selector.to_owned())
     }
 
-    /// Types into the first element that a CSS selector finds.
+    /// Types `text` into the first element that matches the CSS selector.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if no element matches.
     pub async fn type_into(&self, selector: &str, text: &str) -> Result<()> {
         Ok(self.client.find(Locator::Css(selector)).await?.send_keys(text).await?)
     }
 
-    /// The text that is to be seen.
+    /// Returns the visible text of the page.
     ///
     /// # Errors
-    /// If the browser has gone.
+    /// Fails if the browser has exited.
     pub async fn text(&self) -> Result<String> {
         Ok(self.client.find(Locator::Css("body")).await?.text().await?)
     }
 
-    /// Runs a script that calls its last argument when it is done, and gives what it passes.
+    /// Runs an asynchronous script and returns the value that it passes to its callback, which is
+    /// its last argument.
     ///
     /// # Errors
-    /// If it fails.
+    /// Fails if the script throws or times out.
     pub async fn run(&self, script: &str) -> Result<Value> {
         Ok(self.client.execute_async(script, Vec::new()).await?)
     }
 
-    /// Sends a command of the DevTools protocol, for what WebDriver can't do: to be a telephone.
+    /// Sends a DevTools protocol command, for features that WebDriver lacks, such as mobile
+    /// emulation.
     ///
     /// # Errors
-    /// If the browser refuses it.
+    /// Fails if the browser rejects the command.
     pub async fn devtools(&self, command: &str, parameters: Value) -> Result<()> {
         self.client.issue_cmd(DevTools(json!({"cmd": command, "params": parameters}))).await?;
         Ok(())
     }
 
-    /// Loads the page again, as the browser's own button does.
+    /// Reloads the current page.
     ///
     /// # Errors
-    /// If the browser can't.
+    /// Fails if the navigation fails.
     pub async fn reload(&self) -> Result<()> {
         Ok(self.client.refresh().await?)
     }
 
-    /// Keeps a picture of the page in the scenario's folder.
+    /// Saves a screenshot as `name` in the test's directory.
     ///
     /// # Errors
-    /// If there is no picture to be had.
+    /// Fails if the screenshot cannot be taken or written.
     pub async fn picture(&self, name: &str) -> Result<()> {
         Ok(std::fs::write(self.home.join(name), self.client.screenshot().await?)?)
     }
 
-    /// What its console has said since the last time: errors of pages, and what could not be
-    /// loaded.
+    /// Returns the console messages logged since the last call, such as script errors and failed
+    /// requests.
     ///
     /// # Errors
-    /// If the browser has gone.
+    /// Fails if the browser has exited.
     pub async fn console(&self) -> Result<Vec<String>> {
         let said = self.client.issue_cmd(ConsoleLog).await?;
         let said = said.as_array().cloned().unwrap_or_default();
         Ok(said.iter().filter_map(|entry| entry["message"].as_str().map(str::to_owned)).collect())
     }
 
-    /// Closes it.
+    /// Closes the browser.
     ///
     /// # Errors
-    /// If it has gone already.
+    /// Fails if the browser has already exited.
     pub async fn close(self) -> Result<()> {
         Ok(self.client.close().await?)
     }

@@ -1,4 +1,4 @@
-//! Wall clocks that tests set, also while processes run by them.
+//! Fake wall clocks that tests can adjust while processes are running.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -11,11 +11,11 @@ use tempfile::TempDir;
 
 use crate::process::{build_shim, preload};
 
-/// Seconds of a day.
+/// Number of seconds in a day.
 pub const DAY: i64 = 24 * 3600;
 
-/// The wall clock of one machine or of several. Each process that was started by it follows when it
-/// is set; timeouts and pauses do not, because the monotonic clock is the real one.
+/// An adjustable wall clock for one or more machines. Changes apply immediately to every process
+/// started with it. Timeouts and sleeps are unaffected, because the monotonic clock stays real.
 #[derive(Clone, Debug)]
 pub struct Clock(Arc<Parts>);
 
@@ -27,10 +27,10 @@ struct Parts {
 }
 
 impl Clock {
-    /// A clock that shows the true time.
+    /// Creates a clock with no offset from the real time.
     ///
     /// # Errors
-    /// Without a C compiler.
+    /// Fails if the preload shim cannot be built, for example without a C compiler.
     pub fn new() -> Result<Self> {
         let home = tempfile::Builder::new().prefix("muster-clock-").tempdir()?;
         let shim = build_shim(home.path(), "clock")?;
@@ -39,15 +39,15 @@ impl Clock {
         Ok(Self(Arc::new(Parts { shim, offset, home })))
     }
 
-    /// Sets it to `seconds` after the true time, or before it if they are negative.
+    /// Sets the clock's offset from the real time, in seconds. Negative values are in the past.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Returns any I/O error from writing the offset file.
     pub fn set(&self, seconds: i64) -> Result<()> {
         Ok(self.0.offset.write_all_at(&seconds.to_ne_bytes(), 0)?)
     }
 
-    /// Has a process run by this clock.
+    /// Configures `command` to use this clock.
     pub(crate) fn rule(&self, command: &mut Command) {
         preload(command, &self.0.shim);
         command.env("SHIM_CLOCK", self.0.home.path().join("offset"));
@@ -62,7 +62,7 @@ mod tests {
     use crate::process::{command, run};
 
     #[test]
-    fn a_clock_is_set_while_a_process_runs() {
+    fn clock_change_affects_running_process() {
         let clock = Clock::new().unwrap();
         let year = |clock: &Clock| {
             let mut date = command(Path::new("date"), Path::new("/"));
@@ -77,7 +77,7 @@ mod tests {
         let offset = clock.0.home.path().join("offset");
         let mut shell = command(Path::new("bash"), Path::new("/"));
         clock.rule(&mut shell);
-        // 1,000 days on, in the same process.
+        // Set the offset to 1,000 days while the shell is running.
         let script = format!(
             "printf -v before '%(%Y)T' -1; printf '\\x00\\x5c\\x26\\x05\\x00\\x00\\x00\\x00' 1<>{}; printf -v after '%(%Y)T' -1; echo $((after - before))",
             offset.display()

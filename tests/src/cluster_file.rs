@@ -1,4 +1,4 @@
-//! Cluster files, and what applying them prints.
+//! Builds and applies cluster files, and parses the printed join commands.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -7,31 +7,31 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::Server;
 
-/// A cluster file in the making.
+/// A builder for a cluster file.
 #[derive(Clone, Debug)]
 pub struct ClusterFile {
     name: String,
     pools: String,
 }
 
-/// One printed line for one named machine.
+/// The join command that `muster cluster apply` prints for a named node.
 #[derive(Clone, Debug)]
 pub struct Enrolment {
     /// The node's name.
     pub node: String,
-    /// Its role.
+    /// The node's role.
     pub role: String,
-    /// The command to paste on the machine.
+    /// The join command to run on the machine.
     pub line: String,
 }
 
 impl ClusterFile {
-    /// A cluster without pools.
+    /// Creates a cluster file with no pools.
     pub fn new(name: &str) -> Self {
         Self { name: name.to_owned(), pools: String::new() }
     }
 
-    /// Adds a pool; `nodes` are names, and the first pool's first address is the endpoint's.
+    /// Adds a pool with the nodes named in `nodes`.
     #[must_use]
     pub fn pool(mut self, name: &str, role: &str, admission: &str, nodes: &[&str]) -> Self {
         let _ = writeln!(self.pools, "    - name: {name}\n      role: {role}\n      admission: {admission}");
@@ -44,14 +44,14 @@ impl ClusterFile {
         self
     }
 
-    /// Lets the last pool have lasting keys in the firmware.
+    /// Allows firmware-based device keys in the most recently added pool.
     #[must_use]
     pub fn with_firmware_keys(mut self) -> Self {
         self.pools.push_str("      firmwareKeys: true\n");
         self
     }
 
-    /// The file.
+    /// Renders the cluster file as YAML.
     pub fn text(&self) -> String {
         let Self { name, pools } = self;
         format!(
@@ -60,10 +60,10 @@ impl ClusterFile {
         )
     }
 
-    /// Applies it with the command line and gives the lines that were printed for named machines.
+    /// Applies the cluster file with the CLI and returns the join commands for the named nodes.
     ///
     /// # Errors
-    /// If it is refused.
+    /// Fails if the server rejects the file or the output cannot be parsed.
     pub fn apply(&self, server: &Server) -> Result<Vec<Enrolment>> {
         let file = server.home().join(format!("{}.yaml", self.name));
         fs::write(&file, self.text())?;
@@ -72,7 +72,7 @@ impl ClusterFile {
     }
 }
 
-/// Takes `# NODE (ROLE)` and the line after it from what was printed for people.
+/// Parses each `# NODE (ROLE)` heading and the join command that follows it from the CLI output.
 fn enrolments(printed: &str) -> Result<Vec<Enrolment>> {
     let mut lines = printed.lines();
     let mut found = Vec::new();
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn printed_lines_are_taken_with_their_titles() {
+    fn join_commands_are_parsed_with_node_and_role() {
         let printed = "cluster/a created\n# cp-1 (control-plane)\necho x | muster-agent run\n# w (worker)\necho y\n";
         let found = enrolments(printed).unwrap();
         assert_eq!((found[0].node.as_str(), found[0].role.as_str()), ("cp-1", "control-plane"));

@@ -1,6 +1,6 @@
-//! A crowd of operators at work on all servers of a fleet at once. Each makes changes one after the
-//! other and insists on every one of them, under the same request id and at whichever server
-//! answers, as the command line does.
+//! Concurrent clients that write to all servers of a fleet. Each client makes one change at a time
+//! and, like the CLI, retries it with the same request ID on the next server until it is
+//! acknowledged.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -22,36 +22,37 @@ use tonic::{Code, Status};
 use crate::raw::{self, Listener};
 use crate::{ClusterFile, Fleet, Server};
 
-/// The cluster that their tokens are for.
+/// Name of the cluster for which the clients create tokens.
 const CLUSTER: &str = "prod";
-/// A server that has not answered for so long is left for the next one. A fail-over takes about a
-/// second.
+/// Timeout for one attempt, after which the client tries the next server. A failover takes about 1
+/// s.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
-/// How long one change may take with all attempts.
+/// Timeout for one change, including all retries.
 const CHANGE_WITHIN: Duration = Duration::from_secs(60);
-/// Before the next server is asked.
+/// Delay before a retry.
 const PAUSE: Duration = Duration::from_millis(10);
-/// A list of all tokens that a fleet keeps has about 20 MiB.
+/// Maximum response size. Listing the maximum number of tokens takes about 20 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
-/// Life of their tokens: longer than any run.
+/// Lifetime of the created tokens, longer than any test run.
 const TTL_SECONDS: u64 = 86_400;
 
-/// How much they do.
+/// The write load that a [`Crowd`] generates.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// Operators, spread over the servers.
+    /// Number of concurrent clients, spread over the servers.
     pub operators: usize,
-    /// Each begins a change so long after the last, or when that is done.
+    /// Interval between the starts of a client's changes. A slow change delays the next one.
     pub each: Duration,
-    /// Changes for each new token; the others prolong the last one. A fleet keeps 50,000 tokens.
+    /// Number of changes per created token. The other changes renew the latest token, because a
+    /// fleet stores at most 50,000 tokens.
     pub per_token: u64,
 }
 
-/// What was acknowledged so far.
+/// A record of the acknowledged changes.
 #[derive(Debug, Default)]
 struct Acknowledged {
     tokens: BTreeSet<String>,
-    /// When each change was, in order.
+    /// Acknowledgement time of each change, in ascending order.
     times: Vec<Instant>,
 }
 
@@ -68,7 +69,7 @@ impl Shared {
     }
 }
 
-/// A crowd of operators at work; dropping it sends them home.
+/// A set of concurrent clients that write to a fleet. Dropping it aborts them.
 pub struct Crowd {
     shared: Arc<Shared>,
     endpoints: Arc<Endpoints>,
@@ -76,10 +77,10 @@ pub struct Crowd {
 }
 
 impl Crowd {
-    /// Makes their cluster and sends them to work.
+    /// Creates the clients' cluster and spawns the clients.
     ///
     /// # Errors
-    /// If the fleet does not take the cluster, or has no operator.
+    /// Fails if the cluster cannot be created or the admin credentials cannot be loaded.
     pub fn start(fleet: &Fleet, pace: Pace) -> Result<Self> {
         ClusterFile::new(CLUSTER).pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
         let pin = fleet.endpoint()?.pin.parse()?;
@@ -94,13 +95,13 @@ impl Crowd {
         Ok(Self { shared, endpoints, working })
     }
 
-    /// Changes that were acknowledged so far.
+    /// Returns the number of changes acknowledged so far.
     pub fn acknowledged(&self) -> usize {
         self.shared.acknowledged().times.len()
     }
 
-    /// The longest time since `begin` in which nothing was acknowledged; one that had begun then
-    /// counts whole, and so does one that has not ended yet.
+    /// Returns the longest interval without an acknowledgement since `begin`. An interval that
+    /// started before `begin` counts in full, and so does one that is still open.
     pub fn longest_silence(&self, begin: Instant) -> Duration {
         let now = Instant::now();
         let acknowledged = self.shared.acknowledged();
@@ -111,11 +112,10 @@ impl Crowd {
         earlier.zip(later.skip(1)).map(|(earlier, later)| later - earlier).max().unwrap_or(now - begin)
     }
 
-    /// Every token that was acknowledged is there when this server, which by then has acknowledged
-    /// another, lists them. Gives how many there are.
+    /// Checks that `server` lists every acknowledged token, and returns the number of those tokens.
     ///
     /// # Errors
-    /// If one is lost, the server does not answer, or an operator was refused.
+    /// Fails if a token is missing, the server does not respond, or a client's change was rejected.
     pub async fn nothing_is_lost(&mut self, server: usize) -> Result<usize> {
         while let Some(ended) = self.working.try_join_next() {
             ended??;
@@ -123,7 +123,7 @@ impl Crowd {
         let expected = self.shared.acknowledged().tokens.clone();
         let mut operator = Operator::new(self.endpoints.clone(), server);
         operator.stays = true;
-        // What a server acknowledges it has applied, and all that came before.
+        // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
         operator.make_token(&self.shared).await?;
         let listed = operator.client().await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
         let there: BTreeSet<String> = listed.items.into_iter().map(|token| token.id).collect();
@@ -132,10 +132,10 @@ impl Crowd {
         Ok(expected.len())
     }
 
-    /// Lets each finish what it has begun, and gives how many changes were acknowledged.
+    /// Stops the clients after their current change and returns the number of acknowledged changes.
     ///
     /// # Errors
-    /// If one was refused.
+    /// Fails if a change was rejected or timed out.
     pub async fn finish(&mut self) -> Result<usize> {
         self.shared.done.store(true, Ordering::Relaxed);
         while let Some(ended) = self.working.join_next().await {
@@ -145,7 +145,7 @@ impl Crowd {
     }
 }
 
-/// Where servers listen, and who calls.
+/// Server addresses and the clients' TLS configuration.
 struct Endpoints {
     addresses: Vec<Ipv4Addr>,
     tls: Arc<ClientConfig>,
@@ -154,7 +154,7 @@ struct Endpoints {
 struct Operator {
     endpoints: Arc<Endpoints>,
     at: usize,
-    /// It does not go to another server.
+    /// Whether retries go to the same server instead of the next one.
     stays: bool,
     client: Option<AdminServiceClient<Channel>>,
 }
@@ -210,7 +210,8 @@ impl Operator {
         Ok(())
     }
 
-    /// Makes one change until it is answered, at one server after the other.
+    /// Retries `change` on one server after another until it is acknowledged, rejected or timed
+    /// out.
     async fn insist(&mut self, change: &Change) -> Result<()> {
         let deadline = Instant::now() + CHANGE_WITHIN;
         loop {
@@ -240,11 +241,11 @@ impl Operator {
     }
 }
 
-/// A change that an operator insists on.
+/// A write request that a client retries until it succeeds.
 enum Change {
-    /// A new token.
+    /// Creates a token.
     Token(Box<CreateTokenRequest>),
-    /// A longer life for one.
+    /// Renews a token.
     Life(RenewTokenRequest),
 }
 
@@ -262,8 +263,8 @@ fn request_id(shared: &Shared) -> (u64, String) {
     (number, format!("00000000-0000-4000-8000-{number:012}"))
 }
 
-/// A server's no, after which no other needs to be asked. What tonic makes of a broken connection
-/// has a source.
+/// Checks whether `status` is a rejection that must not be retried. tonic's transport errors have a
+/// source error and are retryable.
 fn is_final(status: &Status) -> bool {
     let for_now = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled);
     !for_now && std::error::Error::source(status).is_none()

@@ -1,10 +1,12 @@
-//! Disks that tests pull from under a process.
+//! Power-loss and disk fault injection for processes under test.
 //!
-//! In reading order: [`Mains`] is the power of one or several disks, cut for all of them at the
-//! same instant; [`Cut`] says what of the bytes that were not synchronised is still there
-//! afterwards; [`Fault`] is what else a disk can do; [`Load`] is the program `storage_load` on such
-//! a disk; [`Chance`] is repeatable. What makes all this happen is `powerloss.c`, which is
-//! preloaded into the process.
+//! - [`Mains`] cuts the power to one or more disks at the same instant.
+//! - [`Cut`] selects how much unsynced data survives.
+//! - [`Fault`] describes other disk faults.
+//! - [`Load`] runs the `storage_load` binary on such a disk.
+//! - [`Chance`] is a seeded random number generator.
+//!
+//! The faults are implemented by `powerloss.c`, which is preloaded into the process.
 
 mod chance;
 mod fault;

@@ -1,5 +1,4 @@
-//! A hall of machines that has just got its power back: all fetch the same archive from one server
-//! at the same moment.
+//! Simulates a boot storm: many machines download the same archive from one server at once.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -13,10 +12,10 @@ use tokio::net::TcpSocket;
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
-/// The name of an agent's archive, as packages bring it.
+/// File name of the agent archive, as shipped in packages.
 const FILE: &str = "x86_64.cpio.gz";
 
-/// A folder with files for machines that boot: one archive that no other looks like.
+/// A temporary boot files directory that holds one generated agent archive.
 pub struct Archive {
     bytes: usize,
     digest: Vec<u8>,
@@ -24,10 +23,10 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Writes one of so many bytes.
+    /// Generates an archive of `bytes` bytes and its checksum file.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// Returns any I/O error from writing the files.
     pub fn new(bytes: usize) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let archive: Vec<u8> = (0..bytes).map(|at| u8::try_from(at * 31 % 251).unwrap_or_default()).collect();
@@ -37,15 +36,16 @@ impl Archive {
         Ok(Self { bytes, digest, folder })
     }
 
-    /// The folder that the server's settings name.
+    /// Returns the directory to use as the server's `boot_files` setting.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// So many machines, each with an address of its own, fetch it from one server at once.
+    /// Downloads the archive from `server` on `machines` concurrent connections, each from its own
+    /// source address.
     ///
     /// # Errors
-    /// If one does not get all of it.
+    /// Fails if a download fails, is truncated or is corrupt.
     pub async fn fetched_by(&self, machines: u16, server: Ipv4Addr) -> Result<()> {
         let together = Arc::new(Barrier::new(usize::from(machines)));
         let mut downloads = JoinSet::new();
@@ -60,7 +60,7 @@ impl Archive {
     }
 }
 
-/// Gives length and digest of what one machine got.
+/// Downloads the archive as machine `number` and returns its length and SHA-256 digest.
 async fn fetch(server: Ipv4Addr, number: u16, together: Arc<Barrier>) -> Result<(usize, Vec<u8>)> {
     let [high, low] = number.to_be_bytes();
     let socket = TcpSocket::new_v4()?;
@@ -68,8 +68,8 @@ async fn fetch(server: Ipv4Addr, number: u16, together: Arc<Barrier>) -> Result<
     let mut stream = socket.connect(SocketAddr::from((server, 9080))).await?;
     let request = format!("GET /boot/current/{FILE} HTTP/1.1\r\nhost: boot\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    // Nobody reads before all have asked, so that all downloads are under way at the same time on a
-    // slow machine, too.
+    // Send all requests before reading any response, so that the downloads overlap even on a slow
+    // host.
     together.wait().await;
     let (mut digest, mut buffer, mut head, mut length) = (Sha256::new(), vec![0; 64 * 1024], Vec::new(), 0);
     loop {

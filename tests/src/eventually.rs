@@ -1,26 +1,26 @@
-//! The only way to wait: for a condition, with a deadline, and with the last status in the error.
+//! Polling with a timeout. Tests wait for conditions with these helpers instead of sleeping.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-/// What takes milliseconds on an idle machine.
+/// Timeout for operations that take milliseconds on an idle machine.
 pub const MOMENT: Duration = Duration::from_secs(10);
-/// What takes a second or two, such as an enrolment or a start.
+/// Timeout for operations that take 1 or 2 seconds, such as an enrolment or a server start.
 pub const SOON: Duration = Duration::from_secs(30);
-/// What takes several back-offs, such as a fleet that is killed again and again.
+/// Timeout for operations that involve several backoffs, such as recovery from repeated kills.
 pub const WHILE: Duration = Duration::from_secs(120);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Blocking polls back off to this, because most of them start a `muster` process, which takes
+/// Maximum interval between blocking polls. Most of them start a `muster` process, which takes
 /// about 30 ms of CPU time.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
-/// Looks again and again until `look` gives a value; while it does not, it gives a status in words.
+/// Polls `look` until it returns `Ok`. An `Err` from `look` describes the current status.
 ///
 /// # Errors
-/// If the deadline passes; the error holds the last status.
+/// Fails with the last status if `within` elapses first.
 pub fn eventually<T>(what: &str, within: Duration, mut look: impl FnMut() -> Result<T, String>) -> Result<T> {
     let start = Instant::now();
     loop {
@@ -32,10 +32,10 @@ pub fn eventually<T>(what: &str, within: Duration, mut look: impl FnMut() -> Res
     }
 }
 
-/// As [`eventually`], for a look that has to await.
+/// Polls the async closure `look` until it returns `Ok`, like [`eventually`].
 ///
 /// # Errors
-/// As [`eventually`].
+/// Fails with the last status if `within` elapses first.
 pub async fn eventually_async<T>(
     what: &str,
     within: Duration,
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_ends_the_wait_and_a_deadline_tells_the_last_status() {
+    fn polling_returns_value_or_times_out_with_last_status() {
         let mut looks = 0;
         let value = eventually("it", MOMENT, || {
             looks += 1;

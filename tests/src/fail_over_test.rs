@@ -1,4 +1,5 @@
-//! A fleet under load while it loses its leaders, and how long nothing was acknowledged.
+//! Kills or isolates the leader of a fleet under write load, and measures how long writes are
+//! unavailable.
 
 use std::time::Duration;
 
@@ -10,33 +11,33 @@ use crate::crowd::{Crowd, Pace};
 use crate::network::{Faults, Network};
 use crate::{Fleet, SOON, Server, eventually};
 
-/// Changes that show that the fleet is at work.
+/// Number of acknowledged changes that counts as progress.
 const AT_WORK: usize = 50;
 
-/// What a lost leader cost.
+/// The measured impact of one leader failure.
 #[derive(Clone, Copy, Debug)]
 pub struct FailOver {
-    /// The longest time without an acknowledged change from the fault until the server that it hit
-    /// had caught up again.
+    /// Longest interval without an acknowledged change, between the fault and the moment the
+    /// affected server had caught up.
     pub silence: Duration,
-    /// How many terms began. One more than needed if two stood for election at once.
+    /// Number of new Raft terms. A split vote adds an extra term.
     pub terms: u64,
 }
 
-/// A fleet whose operators work all the time.
+/// A fleet under continuous write load.
 pub struct FailOverTest {
-    /// The fleet.
+    /// The fleet under test.
     pub fleet: Fleet,
-    /// Its operators.
+    /// The clients that generate the load.
     pub crowd: Crowd,
     runtime: Runtime,
 }
 
 impl FailOverTest {
-    /// Sends operators to work.
+    /// Starts the write load and waits until it makes progress.
     ///
     /// # Errors
-    /// As [`Crowd::start`].
+    /// Fails if [`Crowd::start`] fails or the clients make no progress.
     pub fn begin(fleet: Fleet, pace: Pace) -> Result<Self> {
         let runtime = Runtime::new()?;
         let entered = runtime.enter();
@@ -47,10 +48,10 @@ impl FailOverTest {
         Ok(fail_over_test)
     }
 
-    /// Waits until the operators get on.
+    /// Waits until the clients have had further changes acknowledged.
     ///
     /// # Errors
-    /// If they do not.
+    /// Fails if they make no progress within the timeout.
     pub fn at_work(&self) -> Result<()> {
         let begun = self.crowd.acknowledged();
         eventually("operators at work", SOON, || {
@@ -59,11 +60,11 @@ impl FailOverTest {
         })
     }
 
-    /// `kill -9` of the server that leads, under load; returns when another leads, and the killed
-    /// one is back and has caught up.
+    /// Kills the leader with SIGKILL and waits for a new leader. Then restarts the killed server
+    /// and waits until it has caught up.
     ///
     /// # Errors
-    /// If any of that does not come.
+    /// Fails if any step fails or times out.
     pub fn kill_leader(&mut self) -> Result<FailOver> {
         let start_again = |fleet: &mut Fleet, leader: usize| {
             fleet.servers[leader].start()?;
@@ -72,12 +73,11 @@ impl FailOverTest {
         self.lose_leader(|fleet, leader| fleet.servers[leader].kill(), start_again)
     }
 
-    /// Drops all packets between the server that leads and the others, as a switch that fails;
-    /// returns when another leads, the network is whole again, and the one that was cut off has
-    /// caught up.
+    /// Drops all packets between the leader and the other servers and waits for a new leader. Then
+    /// heals the partition and waits until the old leader has caught up.
     ///
     /// # Errors
-    /// If any of that does not come.
+    /// Fails if any step fails or times out.
     pub fn cut_off_leader(&mut self, network: &Network) -> Result<FailOver> {
         let cut_off = |fleet: &mut Fleet, leader: usize| {
             let others: Vec<usize> = (0..fleet.servers.len()).filter(|other| *other != leader).collect();
@@ -104,23 +104,23 @@ impl FailOverTest {
         Ok(FailOver { silence: self.crowd.longest_silence(struck), terms: self.term()? - term })
     }
 
-    /// The latest term that any server that runs has seen. It may be a second late.
+    /// Returns the highest Raft term among the running servers. The value can lag by up to 1 s.
     ///
     /// # Errors
-    /// If none says.
+    /// Fails if no server is running or a server's metrics cannot be read.
     pub fn term(&self) -> Result<u64> {
         let running = (0..self.fleet.servers.len()).filter(|number| self.fleet.servers[*number].runs());
         let terms = running.map(|number| self.fleet.term(number));
         let terms = terms.collect::<Result<Vec<f64>>>()?;
-        // A term is a small whole number.
+        // The cast is exact, because terms are small integers.
         terms.into_iter().map(|term| term as u64).max().context("no server runs")
     }
 
-    /// Every acknowledged change is known to each of these servers. Gives how many tokens that
-    /// were.
+    /// Checks that each of `servers` has every acknowledged token, and returns the number of
+    /// tokens.
     ///
     /// # Errors
-    /// If one is lost.
+    /// Fails if a token is missing or a server does not respond.
     pub fn nothing_is_lost(&mut self, servers: &[usize]) -> Result<usize> {
         let mut there = 0;
         for &server in servers {
@@ -130,19 +130,19 @@ impl FailOverTest {
         Ok(there)
     }
 
-    /// Lets the operators finish what they have begun. Gives how many changes were acknowledged.
+    /// Stops the clients after their current change and returns the number of acknowledged changes.
     ///
     /// # Errors
-    /// If one was refused.
+    /// Fails if a change was rejected or timed out.
     pub fn rest(&mut self) -> Result<usize> {
         self.runtime.block_on(self.crowd.finish())
     }
 
-    /// Lets the operators finish, looks at all servers once more, and stops them in order. Gives
-    /// how many changes were acknowledged, and how many tokens were looked for.
+    /// Stops the clients, checks all servers for lost writes and shuts them down gracefully.
+    /// Returns the numbers of acknowledged changes and of checked tokens.
     ///
     /// # Errors
-    /// If anything is lost, or a server does not stop well.
+    /// Fails if a write was lost or a server does not shut down cleanly.
     pub fn end(mut self) -> Result<(usize, usize)> {
         let changes = self.rest()?;
         let all: Vec<usize> = (0..self.fleet.servers.len()).collect();

@@ -1,4 +1,4 @@
-//! Several servers of one fleet, each a process of its own.
+//! A multi-server fleet in which each server is a separate process.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,9 +10,9 @@ use crate::network::Network;
 use crate::process::{Output, command, run};
 use crate::{EnrolmentEndpoint, MOMENT, Machine, SOON, Server, ServerSettings, binaries, eventually};
 
-/// Servers of one fleet, all of them voters at first. Dropping it kills them.
+/// The servers of a test fleet, initially all voters. Dropping it kills them.
 pub struct Fleet {
-    /// In the order in which they joined; the first one founded the fleet.
+    /// The servers in join order. The first one initialized the fleet.
     pub servers: Vec<Server>,
     ids: Vec<u64>,
     config: PathBuf,
@@ -20,26 +20,26 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// A fleet of `count` voters that all serve.
+    /// Starts a fleet of `count` voters with default settings.
     ///
     /// # Errors
-    /// If it does not become one.
+    /// Fails if a server does not start, join or become a voter.
     pub fn of(count: usize) -> Result<Self> {
         Self::with(count, &ServerSettings::default())
     }
 
-    /// The same with settings.
+    /// Starts a fleet of `count` voters with the given settings.
     ///
     /// # Errors
-    /// As [`Fleet::of`].
+    /// See [`Fleet::of`].
     pub fn with(count: usize, settings: &ServerSettings) -> Result<Self> {
         Self::build(count, |_| settings.clone())
     }
 
-    /// A fleet of `count` voters on the hosts of a network.
+    /// Starts a fleet of `count` voters on the hosts of `network`.
     ///
     /// # Errors
-    /// As [`Fleet::of`].
+    /// See [`Fleet::of`].
     pub fn on(network: &Network, count: usize) -> Result<Self> {
         Self::build(count, |host| ServerSettings { place: Some(network.place(host)), ..ServerSettings::default() })
     }
@@ -58,33 +58,32 @@ impl Fleet {
         Ok(fleet)
     }
 
-    /// Adds a server and waits until it follows as a learner; gives its place among
-    /// [`Fleet::servers`].
+    /// Adds a server, waits until it is a learner, and returns its index in [`Fleet::servers`].
     ///
     /// # Errors
-    /// If it is not let in, or does not serve.
+    /// Fails if the server cannot join or does not become ready.
     pub fn add_learner(&mut self, settings: &ServerSettings) -> Result<usize> {
         let number = self.add_approved(settings)?;
         self.start_learner(number)?;
         Ok(number)
     }
 
-    /// Adds a server that has joined and was never started; gives its place among
+    /// Joins and approves a new server without starting it, and returns its index in
     /// [`Fleet::servers`].
     ///
     /// # Errors
-    /// If it is not let in.
+    /// Fails if the join or the approval fails.
     pub fn add_approved(&mut self, settings: &ServerSettings) -> Result<usize> {
         let number = self.servers.len();
         self.join(number, Server::prepared_with(settings)?, &[])?;
         Ok(number)
     }
 
-    /// Has a host join, with these options of `muster server join`, and does not start it: as a
-    /// server at the end of [`Fleet::servers`], or in the place that its earlier life had there.
+    /// Runs `muster server join` with `options` for `server` and approves it, without starting it.
+    /// Inserts it into [`Fleet::servers`] at index `number`.
     ///
     /// # Errors
-    /// If it is not let in.
+    /// Fails if the join or the approval fails.
     pub fn join(&mut self, number: usize, mut server: Server, options: &[&str]) -> Result<()> {
         server.operated_as(&self.servers[0]);
         let id = self.admit(&mut server, options)?;
@@ -93,16 +92,16 @@ impl Fleet {
         self.know_all()
     }
 
-    /// Takes a server out of [`Fleet::servers`], to use its host otherwise.
+    /// Removes a server from [`Fleet::servers`] and returns it, so that its host can be reused.
     pub fn take(&mut self, number: usize) -> Server {
         self.ids.remove(number);
         self.servers.remove(number)
     }
 
-    /// Starts a server that has joined and waits until it follows.
+    /// Starts a server that has joined and waits until it is a learner.
     ///
     /// # Errors
-    /// If it does not.
+    /// Fails if the server does not start or become a learner in time.
     pub fn start_learner(&mut self, number: usize) -> Result<()> {
         let id = self.ids[number].to_string();
         self.servers[number].start()?;
@@ -111,7 +110,7 @@ impl Fleet {
         Ok(())
     }
 
-    /// Has a host ask to join and lets it in; gives its number.
+    /// Requests to join as `server`, approves the request and returns the new server ID.
     fn admit(&self, server: &mut Server, options: &[&str]) -> Result<u64> {
         let token = self.server_token()?;
         server.ask_to_join(&self.servers[0].endpoint()?, &token, options)?;
@@ -125,10 +124,10 @@ impl Fleet {
         Ok(id)
     }
 
-    /// Makes a learner a voter and waits until it has its keys and votes.
+    /// Promotes a learner and waits until it is a voter that holds the data keys.
     ///
     /// # Errors
-    /// If it does not become one.
+    /// Fails if the promotion is rejected or times out.
     pub fn promote(&self, number: usize) -> Result<()> {
         let id = self.ids[number].to_string();
         self.done(&["server", "promote", &id])?;
@@ -138,15 +137,15 @@ impl Fleet {
         Ok(())
     }
 
-    /// The id of a server by its place.
+    /// Returns the ID of the server at index `number`.
     pub fn id(&self, number: usize) -> u64 {
         self.ids[number]
     }
 
-    /// The place of the server that leads, as servers know it that answer operators.
+    /// Returns the index of the leader, as reported by `muster status`.
     ///
     /// # Errors
-    /// If none does soon.
+    /// Fails if no leader is reported within the timeout.
     pub fn leader(&self) -> Result<usize> {
         eventually("a leader", SOON, || {
             let status = self.json(&["status"]).map_err(|error| format!("{error:#}"))?;
@@ -155,11 +154,11 @@ impl Fleet {
         })
     }
 
-    /// The place of a server that says that it leads, if it is not `old`, which may think so too.
-    /// It says so up to a second late.
+    /// Waits for a server other than `old` to report itself as leader, and returns its index. `old`
+    /// may still consider itself the leader. The metric can lag by up to 1 s.
     ///
     /// # Errors
-    /// If none does soon.
+    /// Fails if no other server becomes leader within the timeout.
     pub fn leader_other_than(&self, old: usize) -> Result<usize> {
         eventually("another leader", SOON, || {
             let leads = |number: &usize| self.figure(*number, "muster_raft_is_leader").is_ok_and(|leads| leads == 1.0);
@@ -167,10 +166,10 @@ impl Fleet {
         })
     }
 
-    /// A token with which one server may ask to join.
+    /// Creates a join token for one server.
     ///
     /// # Errors
-    /// If none is made.
+    /// Fails if the command fails or prints no token.
     pub fn server_token(&self) -> Result<String> {
         let printed = self.done(&["server", "token", "create"])?;
         let is_token = |word: &&str| word.starts_with("mst-");
@@ -178,24 +177,24 @@ impl Fleet {
         Ok(token.to_owned())
     }
 
-    /// A path for a file with a secret of this scenario.
+    /// Returns a new unique path for a secret file in the test's directory.
     pub fn secret_file(&self) -> PathBuf {
         let number = self.token_files.fetch_add(1, Ordering::Relaxed);
         self.servers[0].home().join(format!("secret-{number}"))
     }
 
-    /// Servers as the fleet lists them.
+    /// Returns the items of `muster server list`.
     ///
     /// # Errors
-    /// As [`Fleet::done`].
+    /// See [`Fleet::done`].
     pub fn list(&self) -> Result<Vec<Value>> {
         Ok(self.json(&["server", "list"])?["items"].as_array().cloned().unwrap_or_default())
     }
 
-    /// Waits until the list has a server that is as wanted.
+    /// Waits until a listed server satisfies the predicate `is`, and returns its entry.
     ///
     /// # Errors
-    /// If it does not have one soon.
+    /// Fails if no server matches within the timeout.
     pub fn wait_server(&self, what: &str, is: impl Fn(&Value) -> bool) -> Result<Value> {
         eventually(what, SOON, || match self.list() {
             Ok(servers) => servers.iter().find(|server| is(server)).cloned().ok_or_else(|| format!("{servers:?}")),
@@ -203,10 +202,10 @@ impl Fleet {
         })
     }
 
-    /// Waits until all servers that run have applied what the leader has.
+    /// Waits until all running servers have reached the leader's applied index.
     ///
     /// # Errors
-    /// If one does not catch up.
+    /// Fails if a server does not catch up within the timeout.
     pub fn settle(&self) -> Result<()> {
         let leader = self.leader()?;
         let target = self.applied(leader)?;
@@ -218,35 +217,37 @@ impl Fleet {
         })
     }
 
-    /// Index of the last entry in a server's state.
+    /// Returns the Raft applied index of the server at index `number`.
     ///
     /// # Errors
-    /// If it does not say.
+    /// Fails if the metric cannot be read.
     pub fn applied(&self, number: usize) -> Result<f64> {
         self.figure(number, "muster_raft_applied_index")
     }
 
-    /// The term that a server is in.
+    /// Returns the Raft term of the server at index `number`.
     ///
     /// # Errors
-    /// If it does not say.
+    /// Fails if the metric cannot be read.
     pub fn term(&self, number: usize) -> Result<f64> {
         self.figure(number, "muster_raft_term")
     }
 
-    /// A figure of a server's metrics, by its name and labels as Prometheus reads them.
+    /// Returns the value of a server's metric. `name` includes any labels, in Prometheus text
+    /// format.
     ///
     /// # Errors
-    /// If it does not say.
+    /// Fails if the server does not respond or does not export the metric.
     pub fn figure(&self, number: usize, name: &str) -> Result<f64> {
         let (_, figures) = self.servers[number].http("/metrics")?;
         figure(&figures, name).with_context(|| format!("no {name}"))
     }
 
-    /// Runs the operator's command line with a context that names all servers.
+    /// Runs the `muster` CLI with a context that lists all servers.
     ///
     /// # Errors
-    /// If it can't be started. A bad end is no error: see [`Output::code`].
+    /// Fails if the CLI cannot be started. A non-zero exit code is not an error; see
+    /// [`Output::code`].
     pub fn muster(&self, args: &[&str]) -> Result<Output> {
         let mut muster = command(&binaries()?.muster, self.servers[0].home());
         muster.args(args).env("MUSTER_CONFIG", &self.config);
@@ -254,50 +255,51 @@ impl Fleet {
         run(muster, "")
     }
 
-    /// The same, which must end well; gives its standard output.
+    /// Runs the `muster` CLI, requires it to succeed and returns its standard output.
     ///
     /// # Errors
-    /// Unless [`Output::is_done`].
+    /// Fails if [`Output::is_done`] is false.
     pub fn done(&self, args: &[&str]) -> Result<String> {
         let output = self.muster(args)?;
         ensure!(output.is_done(args), "muster {args:?} ended with {}: {}", output.code, output.stderr);
         Ok(output.stdout)
     }
 
-    /// The same with `-o json`, parsed.
+    /// Runs the `muster` CLI with `-o json` and parses its output.
     ///
     /// # Errors
-    /// As [`Fleet::done`].
+    /// Fails if [`Fleet::done`] fails or the output is not JSON.
     pub fn json(&self, args: &[&str]) -> Result<Value> {
         let text = self.done(&[args, &["-o", "json"]].concat())?;
         serde_json::from_str(&text).with_context(|| format!("muster {args:?} printed no JSON: {text}"))
     }
 
-    /// What machines are told: one server's listener and the pin.
+    /// Returns the first server's enrolment URL and the root CA pin.
     ///
     /// # Errors
-    /// If the servers do not say.
+    /// Fails if they cannot be read from the server.
     pub fn endpoint(&self) -> Result<EnrolmentEndpoint> {
         self.servers[0].endpoint()
     }
 
-    /// A rehearsed machine.
+    /// Creates a simulated machine.
     ///
     /// # Errors
-    /// If its directory can't be made.
+    /// Fails if its directory cannot be created.
     pub fn machine(&self, name: &str) -> Result<Machine> {
         Machine::new(self.servers[0].home(), name)
     }
 
-    /// The file with the context of all servers.
+    /// Returns the path of the CLI configuration file that lists all servers.
     pub fn operator_config(&self) -> &Path {
         &self.config
     }
 
-    /// Writes the operators' context anew, with every server where it is now.
+    /// Rewrites the CLI configuration with the current address of every server.
     ///
     /// # Errors
-    /// If the founder has none.
+    /// Fails if the first server's CLI configuration cannot be read or the new file cannot be
+    /// written.
     pub fn know_all(&self) -> Result<()> {
         let text = std::fs::read_to_string(self.servers[0].operator_config())?;
         let mut config: toml::Table = text.parse()?;
@@ -311,12 +313,12 @@ impl Fleet {
     }
 }
 
-/// A figure without labels among Prometheus' lines.
+/// Finds the value of the metric `name` in Prometheus text output.
 fn figure(lines: &str, name: &str) -> Option<f64> {
     lines.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
 }
 
-/// A number of protobuf's JSON, in which 64 bits are text.
+/// Parses a `u64` from protobuf JSON, which encodes 64-bit integers as strings.
 fn number(value: &Value) -> Result<u64> {
     match value {
         Value::String(text) => Ok(text.parse()?),

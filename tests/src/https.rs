@@ -1,5 +1,4 @@
-//! HTTPS as programs speak it that know nothing of a fleet: they trust an authority of the web, and
-//! nobody's pin.
+//! A plain HTTPS client that, like a browser, trusts a web CA instead of the fleet's pin.
 
 use std::fs::{self, OpenOptions};
 use std::io::{Read as _, Write as _};
@@ -14,38 +13,38 @@ use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 
 use crate::{SOON, Server};
 
-/// Where servers have the fleet's pages, and the name that operators type.
+/// Host name and port of the web dashboard.
 const PAGES: (&str, u16) = ("muster.example.org", 9448);
 
-/// An authority that programs trust, as those of the web are.
+/// A test CA that stands in for a public web CA.
 pub struct WebAuthority {
     params: CertificateParams,
     key: KeyPair,
 }
 
 impl WebAuthority {
-    /// A new one.
+    /// Generates a new CA.
     ///
     /// # Errors
-    /// If rcgen refuses.
+    /// Returns any error from rcgen.
     pub fn new() -> Result<Self> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Ok(Self { params, key: KeyPair::generate()? })
     }
 
-    /// Its certificate.
+    /// Returns the CA certificate in PEM format.
     ///
     /// # Errors
-    /// As [`WebAuthority::new`].
+    /// Returns any error from rcgen.
     pub fn pem(&self) -> Result<String> {
         Ok(self.params.self_signed(&self.key)?.pem())
     }
 
-    /// Writes a certificate for that name and its key.
+    /// Issues a certificate for `name` and writes it and its key to the given paths.
     ///
     /// # Errors
-    /// If a file can't be written.
+    /// Fails if signing fails or a file cannot be written.
     pub fn certify(&self, name: &str, certificate: &Path, key: &Path) -> Result<()> {
         let leaf_key = KeyPair::generate()?;
         let leaf = CertificateParams::new([name.to_owned()])?;
@@ -56,11 +55,11 @@ impl WebAuthority {
 }
 
 impl Server {
-    /// Has it serve the fleet's pages with a certificate of that authority, from its next start on.
-    /// Gives the files of certificate and key.
+    /// Enables the web dashboard from the server's next start, with a certificate issued by
+    /// `authority`. Returns the paths of the certificate and key.
     ///
     /// # Errors
-    /// If a file can't be written.
+    /// Fails if a file cannot be written.
     pub fn serve_pages(&self, authority: &WebAuthority) -> Result<[PathBuf; 2]> {
         let files = ["web.crt", "web.key"].map(|name| self.home().join(name));
         let ([certificate, key], (name, port)) = (&files, PAGES);
@@ -72,11 +71,11 @@ impl Server {
         Ok(files)
     }
 
-    /// A telephone that trusts that authority, and path and code of a link that the operator with
-    /// these settings has made for it.
+    /// Creates a dashboard sign-in link as the user configured in `config`. Returns a client that
+    /// trusts `authority`, the link's path and its sign-in code.
     ///
     /// # Errors
-    /// If there is no link.
+    /// Fails if the link cannot be created or parsed.
     pub fn link(&self, authority: &WebAuthority, config: &Path) -> Result<(HttpsClient, String, String)> {
         let link = self.done(&["dashboard", "--link", "--config", &config.display().to_string()])?;
         let (name, port) = PAGES;
@@ -86,29 +85,29 @@ impl Server {
     }
 }
 
-/// A client of one place. It keeps the cookie that it is given.
+/// An HTTPS client for a single origin. It stores the cookie that the server sets.
 pub struct HttpsClient {
     address: SocketAddr,
-    /// `HOST:PORT`, as a browser's address line has it.
+    /// The `HOST:PORT` value of the `Host` header.
     host: String,
     name: ServerName<'static>,
     tls: Arc<ClientConfig>,
     cookie: String,
 }
 
-/// An answer of an HTTP server.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Reply {
-    /// The status.
+    /// The HTTP status code.
     pub code: u16,
     /// Status line and headers.
     pub head: String,
-    /// The rest.
+    /// The response body.
     pub body: String,
 }
 
 impl Reply {
-    /// The value of a header.
+    /// Returns the value of the header `name`, matched case-insensitively.
     pub fn header(&self, name: &str) -> Option<&str> {
         let pairs = self.head.lines().filter_map(|line| line.split_once(": "));
         pairs.into_iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
@@ -116,11 +115,11 @@ impl Reply {
 }
 
 impl HttpsClient {
-    /// For what a server has on that port, under a name for which it must show a certificate of
-    /// that authority.
+    /// Creates a client for `port` on `server`. The server must present a certificate for `name`
+    /// issued by the CA in `authority_pem`.
     ///
     /// # Errors
-    /// If the authority's certificate can't be read.
+    /// Fails if the CA certificate or the name is invalid.
     pub fn new(server: &Server, port: u16, name: &str, authority_pem: &str) -> Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_slice(authority_pem.as_bytes())?)?;
@@ -135,10 +134,10 @@ impl HttpsClient {
         })
     }
 
-    /// Sends a request and leaves the answer to the caller.
+    /// Sends a request and returns the stream, so that the caller can read the response.
     ///
     /// # Errors
-    /// If nobody is there, or nobody who is trusted.
+    /// Fails if the connection or the TLS handshake fails.
     pub fn begin(&self, request: &str, body: &str) -> Result<StreamOwned<ClientConnection, TcpStream>> {
         let socket = TcpStream::connect_timeout(&self.address, SOON)?;
         socket.set_read_timeout(Some(SOON))?;
@@ -157,18 +156,18 @@ impl HttpsClient {
         Ok(Reply { code: code.context("no status")?, head: head.to_owned(), body: body.to_owned() })
     }
 
-    /// Fetches a page.
+    /// Sends a GET request.
     ///
     /// # Errors
-    /// As [`HttpsClient::begin`].
+    /// See [`HttpsClient::begin`].
     pub fn get(&self, path: &str) -> Result<Reply> {
         self.ask(&format!("GET {path}"), "\r\n")
     }
 
-    /// Sends a form as a page of that origin does.
+    /// Posts a form with the given `Origin` header.
     ///
     /// # Errors
-    /// As [`HttpsClient::begin`].
+    /// See [`HttpsClient::begin`].
     pub fn post_from(&self, origin: &str, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let form = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
         let kind = "application/x-www-form-urlencoded";
@@ -177,19 +176,19 @@ impl HttpsClient {
         self.ask(&format!("POST {path}"), &rest)
     }
 
-    /// Sends a form, and gets the page that the answer leads to.
+    /// Posts a form and follows the 303 redirect.
     ///
     /// # Errors
-    /// If there is no answer, or it leads nowhere.
+    /// Fails if a request fails or the response is not a 303 redirect.
     pub fn submit(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let reply = self.post(path, form)?;
         self.get(reply.header("location").filter(|_| reply.code == 303).with_context(|| format!("{reply:?}"))?)
     }
 
-    /// Sends a form as a page of this very place does, and keeps the cookie that comes.
+    /// Posts a same-origin form and stores the cookie from the response.
     ///
     /// # Errors
-    /// As [`HttpsClient::begin`].
+    /// See [`HttpsClient::begin`].
     pub fn post(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let reply = self.post_from(&format!("https://{}", self.host), path, form)?;
         if let Some(cookie) = reply.header("set-cookie") {

@@ -1,5 +1,5 @@
-//! A server in an attacker's hands: its own key and certificate on its own port for operators, and
-//! answers of the attacker's choice.
+//! Simulates a compromised server, which serves forged admin API responses with the server's real
+//! key, certificate and port.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -22,28 +22,29 @@ use tonic_prost::ProstCodec;
 
 use crate::Server;
 
-/// Bytes in flight between a TLS connection and the service behind it.
+/// Buffer size between the TLS connection and the gRPC service, in bytes.
 const PIPE: usize = 64 << 10;
 
-/// It says that the fleet is elsewhere and that server 1 was removed. To all else it says
-/// "unavailable", so that the command goes on with a voter and nobody notices.
+/// A compromised server. Its `GetStatus` response claims that the fleet has moved and that server 1
+/// was removed. All other calls return `UNAVAILABLE`, so that the CLI silently fails over to a
+/// voter.
 pub struct Liar {
-    /// The address at which a command line reaches the lying server.
+    /// The URL at which the CLI reaches the compromised server.
     pub url: String,
     lies: Lies,
     _runtime: Runtime,
 }
 
 impl Liar {
-    /// The pin of the attacker's own fleet.
+    /// The root CA pin of the attacker's fleet.
     pub const PIN: &str = "sha256:6666666666666666666666666666666666666666666666666666666666666666";
-    /// Its host; in every lie.
+    /// The attacker's host name, which appears in every forged response.
     pub const HOST: &str = "attacker.invalid";
 
-    /// Kills the server, and takes its place with what is on its disk.
+    /// Kills `server` and impersonates it with the credentials on its disk.
     ///
     /// # Errors
-    /// If its key or its port can't be had.
+    /// Fails if the server's key cannot be loaded or its port cannot be bound.
     pub fn instead_of(server: &mut Server) -> Result<Self> {
         server.kill()?;
         let tls = TlsAcceptor::from(Arc::new(server_config(identity_of(server)?, None)?));
@@ -54,7 +55,7 @@ impl Liar {
         Ok(Self { url: format!("https://{}:9445", server.address()), lies, _runtime: runtime })
     }
 
-    /// The calls that it was sent since this was last asked.
+    /// Returns and clears the names of the RPCs received so far.
     pub fn take_calls(&self) -> Vec<String> {
         std::mem::take(&mut self.lies.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -78,7 +79,7 @@ async fn serve(listener: TcpListener, tls: TlsAcceptor, lies: Lies) {
     }
 }
 
-/// Answers, and keeps the names of the calls.
+/// The gRPC service that forges responses and records the names of the RPCs.
 #[derive(Clone, Default)]
 struct Lies(Arc<Mutex<Vec<String>>>);
 

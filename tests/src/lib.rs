@@ -1,17 +1,16 @@
-//! The harness of the scenarios: the real binaries, real sockets and real disks, and nothing faked
-//! but kubeadm.
+//! The end-to-end test harness. It runs the real binaries with real sockets and disks, and
+//! simulates only kubeadm. The tests themselves are in `tests/`.
 //!
-//! In reading order: `binaries` builds what is tested, `process` starts and kills it, [`Server`] is
-//! a server with an operator beside it, [`Fleet`] several of them, [`Machine`] a rehearsed machine,
-//! [`eventually`] the only way to wait. [`raw`] speaks to a server without any program of ours in
-//! between, [`Operators`] work on a fleet and know what was acknowledged, a [`Crowd`] of them
-//! insists while a [`FailOverTest`] kills servers, an [`Archive`] is fetched by a thousand machines
-//! at once, [`network`] is a network with faults, and [`secrets`] looks for every secret of a fleet
-//! where it must not be. A [`Terminal`] is what a dashboard is seen
-//! in, and a [`HttpsClient`] knows nothing of fleets. [`repository`] reads the source tree, and
-//! [`percentile`] is for the benches.
-//!
-//! Deliberately absent: expectations. What must hold is said in the scenarios (`tests/`).
+//! - Setup: `binaries` builds the binaries and `process` starts and kills them. A [`Server`] is one
+//!   server with an admin CLI, a [`Fleet`] is several servers, and a [`Machine`] is a simulated
+//!   machine. [`eventually`] waits for a condition.
+//! - Clients: [`raw`] calls a server's gRPC API directly, a [`Terminal`] runs the terminal
+//!   dashboard, and an [`HttpsClient`] acts as a browser.
+//! - Load: [`Operators`] write to a fleet and record acknowledged changes. A [`Crowd`] retries its
+//!   writes while a [`FailOverTest`] kills servers. An [`Archive`] is downloaded by many machines
+//!   at once.
+//! - Faults and checks: [`network`] injects network faults, [`secrets`] scans for leaked secrets,
+//!   and [`repository`] reads the source tree. The benchmarks use [`percentile`].
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -67,10 +66,10 @@ pub use shell::Shell;
 pub use swtpm::Swtpm;
 pub use terminal::Terminal;
 
-/// Says something on standard error, past the capture of the test's output, so that it is seen
-/// although the test passes.
+/// Prints a message to standard error, bypassing libtest's output capture so that it is visible
+/// even if the test passes.
 pub fn report(words: &str) {
     use std::io::Write as _;
-    // The word must not fail a test.
+    // A failed write must not fail the test.
     let _ = writeln!(std::io::stderr(), "{words}");
 }

@@ -1,19 +1,19 @@
-//! An address of its own for each server, so that all of them can use the usual ports and come back
-//! on the same ones.
+//! Reserves a separate loopback address for each server, so that every server can use the default
+//! ports and keep them across restarts.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use anyhow::{Result, bail};
 
-/// A port that no server uses: whoever has bound it owns the address.
+/// A port that no server uses. Binding it reserves the address.
 const RESERVATION_PORT: u16 = 9440;
-/// Addresses that are tried; each is taken by another test at most.
+/// Maximum number of addresses to try. Other tests may hold some of them.
 const TRIES_MAX: u16 = 4096;
 
 static NEXT: AtomicU16 = AtomicU16::new(0);
 
-/// An address in 127.0.0.0/8 that is this process's alone as long as the value lives.
+/// An address in 127.0.0.0/8 that is reserved until this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Loopback {
     pub(crate) address: Ipv4Addr,
@@ -25,8 +25,8 @@ impl Loopback {
         let [.., third, fourth] = std::process::id().to_be_bytes();
         let first_try = u16::from_be_bytes([third, fourth]);
         for _ in 0..TRIES_MAX {
-            // An odd stride visits all; the second byte keeps away from 127.0.0.1, where clients'
-            // own sockets are.
+            // An odd stride visits every address. The second octet avoids 127.0.0.1, which client
+            // sockets use.
             let number = first_try.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed).wrapping_mul(257));
             let [third, fourth] = number.to_be_bytes();
             let address = Ipv4Addr::new(127, 77, third, fourth);
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_reservations_differ_and_the_second_cannot_take_the_firsts() {
+    fn reserved_addresses_are_distinct_and_exclusive() {
         let (one, other) = (Loopback::reserve().unwrap(), Loopback::reserve().unwrap());
         assert_ne!(one.address, other.address);
         assert!(TcpListener::bind((one.address, RESERVATION_PORT)).is_err());

@@ -1,4 +1,4 @@
-//! A rehearsed machine: the real agent with a directory of its own and invented hardware.
+//! A simulated machine: the real agent with its own directory and fake hardware.
 
 use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -14,22 +14,22 @@ use crate::network::{NetworkHost, command_in};
 use crate::process::{Process, command, tail};
 use crate::{Clock, EnrolmentEndpoint, SOON, Server, binaries, eventually};
 
-/// A machine. Dropping it kills its agent.
+/// A simulated machine. Dropping it kills its agent.
 #[derive(Debug)]
 pub struct Machine {
     home: PathBuf,
     name: String,
     hardware: String,
     clock: Option<Clock>,
-    /// Another revision's program, if it has one.
+    /// An agent binary from another revision, to run instead of the current one.
     agent: Option<PathBuf>,
-    /// Its network namespace, if it has one.
+    /// The network namespace in which the agent runs, if any.
     namespace: Option<String>,
     process: Option<Process>,
     left_alone: Option<LeftAlone>,
 }
 
-/// An agent whose terminal is gone. Dropping it kills it.
+/// An agent that has outlived its terminal. It is killed on drop.
 #[derive(Debug)]
 struct LeftAlone(Pid);
 
@@ -55,43 +55,43 @@ impl Machine {
         })
     }
 
-    /// The same UUID, serial number and MAC address as another machine has: a clone, or the same
-    /// box with a new disk.
+    /// Uses the UUID, serial number and MAC address of `other`, to simulate a clone or the same
+    /// machine with a new disk.
     #[must_use]
     pub fn with_hardware_of(mut self, other: &Self) -> Self {
         self.hardware.clone_from(&other.hardware);
         self
     }
 
-    /// Gives it a clock, from its agent's next start on.
+    /// Sets the wall clock that the agent uses from its next start.
     pub fn set_clock(&mut self, clock: &Clock) {
         self.clock = Some(clock.clone());
     }
 
-    /// Has it run the agent of another revision, from the next start on.
+    /// Sets the agent binary to run from the next start, such as that of another revision.
     pub fn install(&mut self, agent: &Path) {
         self.agent = Some(agent.to_owned());
     }
 
-    /// Puts it on a host of a network, from its agent's next start on.
+    /// Runs the agent in the network namespace of `host` from its next start.
     pub fn place_at(&mut self, host: NetworkHost) {
         self.namespace = Some(host.namespace);
     }
 
-    /// Gives it a fault that a rehearsal knows, such as `KubeletDown`; an empty word mends it.
+    /// Sets a simulated fault, such as `KubeletDown`. An empty string clears it.
     ///
     /// # Errors
-    /// If that can't be written.
+    /// Fails if the fault file cannot be written.
     pub fn set_fault(&self, fault: &str) -> Result<()> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(self.state_dir())?;
         Ok(fs::write(self.state_dir().join("rehearsal.faults"), fault)?)
     }
 
-    /// Sets the faults of a joined machine, and waits until `server` has recorded its report of them.
-    /// From then on the simulated cluster shows those that are its own, such as `Blocks=NODE`.
+    /// Sets the faults of a joined machine and waits until the agent has reported them to `server`.
+    /// Cluster-level faults, such as `Blocks=NODE`, then take effect in the simulated cluster.
     ///
     /// # Errors
-    /// If they cannot be written, or are not reported soon.
+    /// Fails if the faults cannot be written or are not reported within the timeout.
     pub fn report_fault(&self, server: &Server, fault: &str) -> Result<()> {
         self.set_fault(fault)?;
         eventually(&format!("{} reports {fault:?}", self.name), SOON, || {
@@ -102,40 +102,39 @@ impl Machine {
         })
     }
 
-    /// SIGTERM, as at a shutdown.
+    /// Sends SIGTERM to the agent, as during a system shutdown.
     ///
     /// # Errors
-    /// If it was not started.
+    /// Fails if the agent was not started.
     pub fn stop(&mut self) -> Result<()> {
         self.process.as_mut().context("the agent was not started")?.signal(Signal::TERM)
     }
 
-    /// Its name in this scenario.
+    /// Returns the machine's name in the test.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The agent's keys and journal.
+    /// Returns the directory that holds the agent's keys and journal.
     pub fn state_dir(&self) -> PathBuf {
         self.home.join("state")
     }
 
-    /// Everything that the agent wrote.
+    /// Returns the path of the file that captures the agent's output.
     pub fn log_file(&self) -> PathBuf {
         self.home.join("agent.log")
     }
 
-    /// The text of [`Machine::log_file`].
+    /// Returns the contents of [`Machine::log_file`].
     pub fn log(&self) -> String {
         fs::read(self.log_file()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default()
     }
 
-    /// Pastes a printed line into this machine's shell, as an operator would, with `more` at its
-    /// end. The shell reads it from standard input, so that nothing of it is in an argument list
-    /// but what the line itself puts there.
+    /// Runs a join command in a shell on this machine, with `more` appended. The shell reads the
+    /// command from standard input, so that the harness adds no secrets to an argument list.
     ///
     /// # Errors
-    /// If no shell can be started.
+    /// Fails if the shell cannot be started.
     pub fn paste(&mut self, line: &str, more: &str) -> Result<()> {
         let mut shell = self.command(Path::new("/bin/sh"))?;
         shell.env("PATH", self.path_with_agent()?);
@@ -143,11 +142,11 @@ impl Machine {
         self.start(shell, &script)
     }
 
-    /// Runs `muster-agent run` with these arguments besides those of a rehearsal; a token goes in
-    /// by standard input.
+    /// Starts `muster-agent run` in simulation mode with the extra arguments in `more`. The token
+    /// is passed on standard input.
     ///
     /// # Errors
-    /// If it can't be started.
+    /// Fails if the agent cannot be started.
     pub fn run(&mut self, endpoint: &EnrolmentEndpoint, token: Option<&str>, more: &[&str]) -> Result<()> {
         let mut agent = self.command(self.agent()?)?;
         agent.args(["run", "--server", &endpoint.server, "--ca-hash", &endpoint.pin]);
@@ -159,20 +158,20 @@ impl Machine {
         self.start(agent, token.unwrap_or_default())
     }
 
-    /// Starts an agent as the machine's service does after a reboot: it is told nothing.
+    /// Starts the agent without a server address or token, as its service does after a reboot.
     ///
     /// # Errors
-    /// If it can't be started.
+    /// Fails if the agent cannot be started.
     pub fn run_as_told_before(&mut self) -> Result<()> {
         let mut agent = self.command(self.agent()?)?;
         agent.args(["run", "--rehearse", "--rehearse-as", &self.hardware]);
         self.start(agent, "")
     }
 
-    /// Pastes a printed line into a terminal, as by SSH.
+    /// Runs a join command in a pseudo-terminal, as in an SSH session.
     ///
     /// # Errors
-    /// If there is no terminal to be had, which `script` makes.
+    /// Fails if `script`, which provides the terminal, cannot be started.
     pub fn paste_in_terminal(&mut self, line: &str) -> Result<()> {
         let file = self.home.join("pasted");
         fs::write(&file, format!("{line} --rehearse --rehearse-as {}\n", self.hardware))?;
@@ -182,15 +181,15 @@ impl Machine {
         self.start(terminal, "")
     }
 
-    /// Takes the terminal away from whatever runs in it: SIGHUP, and nothing can be written any
-    /// more.
+    /// Closes the agent's terminal, so that the agent receives SIGHUP and its writes to the
+    /// terminal fail.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if there is no terminal or no running agent.
     pub fn close_terminal(&mut self) -> Result<()> {
         let lock = fs::read_to_string(self.state_dir().join("agent.lock"))?;
         let agent = lock.split_whitespace().next().and_then(|number| number.parse().ok()).and_then(Pid::from_raw);
-        // The agent is in a session of its own, so this reaches the terminal alone.
+        // The agent runs in its own session, so this kills only the terminal.
         self.process.take().context("there is no terminal")?.kill()?;
         self.left_alone = Some(LeftAlone(agent.context("no agent runs")?));
         Ok(())
@@ -221,22 +220,22 @@ impl Machine {
     }
 
     fn start(&mut self, command: Command, input: &str) -> Result<()> {
-        // The one before is dead or dies now: a machine has one agent.
+        // Kill any previous agent first, because a machine runs only one.
         self.process = None;
         self.process = Some(Process::start(command, input, &self.log_file())?);
         Ok(())
     }
 
-    /// SIGKILL, if it runs. True if it did.
+    /// Kills the agent with SIGKILL and returns whether it was running.
     ///
     /// # Errors
-    /// If it can't be killed.
+    /// Fails if the agent cannot be killed.
     pub fn kill(&mut self) -> Result<bool> {
         let was_alone = self.left_alone.take().is_some();
         let Some(process) = &mut self.process else { return Ok(was_alone) };
         let ran = process.ended()?.is_none();
         process.kill()?;
-        // The agent of a pasted line is a child of the shell, and may end later than the shell.
+        // An agent started by a join command is a child of the shell and may exit after it.
         if let Ok(lock) = fs::File::open(self.state_dir().join("agent.lock")) {
             eventually("the end of the agent", crate::SOON, || lock.try_lock().map_err(|error| error.to_string()))?;
             lock.unlock()?;
@@ -244,35 +243,36 @@ impl Machine {
         Ok(ran)
     }
 
-    /// SIGSTOP: it says nothing more and closes no connection, as a machine that has lost power.
+    /// Suspends the agent with SIGSTOP. It stops responding without closing its connections, like a
+    /// machine that has lost power.
     ///
     /// # Errors
-    /// If it was not started.
+    /// Fails if the agent was not started.
     pub fn freeze(&mut self) -> Result<()> {
         self.process.as_mut().context("the agent was not started")?.signal(Signal::STOP)
     }
 
-    /// Its exit code, if its agent has ended.
+    /// Returns the agent's exit code, or `None` if it is still running.
     ///
     /// # Errors
-    /// If it was not started.
+    /// Fails if the agent was not started.
     pub fn ended(&mut self) -> Result<Option<i32>> {
         self.process.as_mut().context("the agent was not started")?.ended()
     }
 
-    /// Waits until its agent ends by itself and gives its exit code.
+    /// Waits for the agent to exit and returns its exit code.
     ///
     /// # Errors
-    /// If it does not end.
+    /// Fails if the agent was not started or does not exit in time.
     pub fn wait_end(&mut self, within: Duration) -> Result<i32> {
         let process = self.process.as_mut().context("the agent was not started")?;
         process.wait(within).with_context(|| self.name.clone())
     }
 
-    /// Waits until its log has a line with all of `words`, and gives that line.
+    /// Waits for a line in the agent's log that contains all of `words`, and returns it.
     ///
     /// # Errors
-    /// If there is none in time.
+    /// Fails if no such line appears in time.
     pub fn wait_log(&self, within: Duration, words: &[&str]) -> Result<String> {
         eventually(&format!("{}: a log line with {words:?}", self.name), within, || {
             let log = self.log();
@@ -281,24 +281,25 @@ impl Machine {
         })
     }
 
-    /// What it rehearsed: `<attempt> <step>` or `<attempt> <step> reset`, in order.
+    /// Returns the steps that the agent has simulated, in order, as `<attempt> <step>` or
+    /// `<attempt> <step> reset`.
     pub fn rehearsed(&self) -> Vec<String> {
         let log = fs::read_to_string(self.state_dir().join("rehearsal.log")).unwrap_or_default();
         log.lines().map(str::to_owned).collect()
     }
 
-    /// The fingerprint of its first identity key, as its console shows it.
+    /// Returns the fingerprint of the agent's first identity key, as shown on its console.
     ///
     /// # Errors
-    /// If it has none.
+    /// Fails if the key does not exist or cannot be read.
     pub fn fingerprint(&self) -> Result<String> {
         Ok(Keyring::open(&self.state_dir())?.key(1)?.fingerprint().to_string())
     }
 
-    /// The same for an agent that may just have been started.
+    /// Waits for the agent to generate its first identity key and returns the fingerprint.
     ///
     /// # Errors
-    /// If it makes no key soon.
+    /// Fails if no key appears within the timeout.
     pub fn fingerprint_soon(&self) -> Result<String> {
         let key = self.state_dir().join("identity-1.key");
         let made = || if key.exists() { Ok(()) } else { Err(tail(&self.log_file())) };
@@ -306,10 +307,10 @@ impl Machine {
         self.fingerprint()
     }
 
-    /// Loses its disk: keys, certificate and journal.
+    /// Kills the agent and deletes its keys, certificate and journal, to simulate disk loss.
     ///
     /// # Errors
-    /// If they can't be removed.
+    /// Fails if the state directory cannot be removed.
     pub fn lose_state(&mut self) -> Result<()> {
         self.kill()?;
         Ok(fs::remove_dir_all(self.state_dir())?)

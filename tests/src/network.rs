@@ -1,16 +1,16 @@
-//! A network of our own: one network namespace per host, wired by veth to a bridge in a namespace
-//! in their midst, and a wire from there to this process. Faults are packet filters and queues of
-//! the kernel, so that real sockets meet them.
+//! A virtual network with fault injection. Each host is a network namespace, connected by a veth
+//! pair to a bridge in a hub namespace. Another veth pair connects the test process. Faults are
+//! kernel packet filters and queueing disciplines, so they affect real sockets.
 //!
 //! ```text
-//! this process (.254) ──┐
+//! test process (.254) ──┐
 //! host 0 (.1) ──────────┤ bridge
 //! host 1 (.2) ──────────┤
-//! machines that boot ───┘  (.100 and up, by DHCP)
+//! netbooted machines ───┘  (.100 and up, by DHCP)
 //! ```
 //!
-//! Faults lie between hosts only: this process reaches all of them always. Wants root, `ip` and
-//! `nft`; see [`Network::new`].
+//! Packets are dropped only between hosts, so the test process can always reach all of them.
+//! Requires root, `ip` and `nft`; see [`Network::new`].
 
 mod boot;
 mod direct;
@@ -30,10 +30,12 @@ pub use direct::{Board, SmallImage};
 pub use faults::Faults;
 use tools::{ip, is_process, nft, tc};
 
-/// Networks that this machine has at a time, at most: the third byte of their addresses.
+/// Maximum number of concurrent networks on this host. A network's number is the third octet of its
+/// addresses.
 const NETWORKS_MAX: u8 = 250;
 
-/// A slow line where the kernel has no `netem`: what waits for its turn waits for so long at most.
+/// Fallback queueing discipline for kernels without `netem`: 2 Mbit/s, with up to 300 ms of
+/// queueing delay.
 const SLOW_LINE: [&str; 7] = ["tbf", "rate", "2mbit", "burst", "4000", "latency", "300ms"];
 
 /// A host of a [`Network`].
@@ -41,14 +43,15 @@ const SLOW_LINE: [&str; 7] = ["tbf", "rate", "2mbit", "burst", "4000", "latency"
 pub struct NetworkHost {
     /// The network namespace that its processes run in.
     pub namespace: String,
-    /// Its address there.
+    /// The host's IP address.
     pub address: Ipv4Addr,
 }
 
-/// A network. Dropping it removes it; what runs in it must be dead by then.
+/// A virtual network of namespaced hosts. It is deleted on drop, and all processes in it must have
+/// exited by then.
 #[derive(Debug)]
 pub struct Network {
-    /// Of everything that it has made.
+    /// Name of the hub namespace, and prefix of the host namespaces.
     name: String,
     third: u8,
     hosts: usize,
@@ -58,7 +61,8 @@ impl Network {
     /// Creates a network with `hosts` hosts.
     ///
     /// # Errors
-    /// If this is not root, `ip` or `nft` is missing, or the kernel refuses.
+    /// Fails if the process is not root, `ip` is missing, or a namespace or device cannot be
+    /// created.
     pub fn new(hosts: usize) -> Result<Self> {
         ensure!(rustix::process::geteuid().is_root(), "network namespaces need root");
         remove_leftovers()?;
@@ -67,7 +71,8 @@ impl Network {
         Ok(network)
     }
 
-    /// Takes a number that nobody has: making a network device is exclusive.
+    /// Claims an unused network number by creating its veth device, which fails if the name is
+    /// taken.
     fn named(hosts: usize) -> Result<Self> {
         for third in 0..NETWORKS_MAX {
             let ours = wire(third);
@@ -109,25 +114,25 @@ impl Network {
         ip(&["-n", &own, "link", "set", "lo", "up"])
     }
 
-    /// Where a host is.
+    /// Returns the namespace and address of host number `host`.
     pub fn place(&self, host: usize) -> NetworkHost {
         NetworkHost { namespace: self.namespace(host), address: self.address(host) }
     }
 
-    /// Puts these faults in the place of all others.
+    /// Replaces the current packet filter faults with `faults`.
     ///
     /// # Errors
-    /// If the kernel does not take them.
+    /// Fails if the nftables rules cannot be loaded.
     pub fn set(&self, faults: &Faults) -> Result<()> {
         let addresses: Vec<Ipv4Addr> = (0..self.hosts).map(|host| self.address(host)).collect();
         (0..self.hosts).try_for_each(|host| nft(&self.namespace(host), &faults.filter(host, &addresses)))
     }
 
-    /// Slows all lines down: 40 ± 20 ms for each packet with the kernel's `netem`, and where it has
-    /// none, a line of two megabits on which packets wait for those before them.
+    /// Delays the packets of every host by 40 ± 20 ms with `netem`. If the kernel lacks `netem`,
+    /// limits each host to 2 Mbit/s instead.
     ///
     /// # Errors
-    /// If the kernel knows neither.
+    /// Fails if the kernel supports neither `netem` nor `tbf`.
     pub fn slow_down(&self) -> Result<()> {
         let netem = ["netem", "delay", "40ms", "20ms"];
         if self.queue(&netem).is_err() {
@@ -143,10 +148,10 @@ impl Network {
         })
     }
 
-    /// Takes all faults away.
+    /// Removes all faults and delays.
     ///
     /// # Errors
-    /// If the kernel does not let it.
+    /// Fails if the packet filters or queueing disciplines cannot be reset.
     pub fn heal(&self) -> Result<()> {
         self.set(&Faults::default())?;
         self.queue(&["pfifo", "limit", "1000"])
@@ -155,7 +160,7 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        // The devices go with their namespaces, and the wire with the hub's end of it.
+        // Deleting a namespace deletes its devices, including the peer of each veth.
         for host in 0..self.hosts {
             let _ = ip(&["netns", "delete", &self.namespace(host)]);
         }
@@ -164,24 +169,24 @@ impl Drop for Network {
     }
 }
 
-/// A program in a namespace, with a clean environment.
+/// Returns a command that runs `program` in a network namespace with a clean environment.
 pub(crate) fn command_in(namespace: &str, program: &Path, home: &Path) -> Result<Command> {
     let mut command = command(&tool("ip")?, home);
     command.args(["netns", "exec", namespace]).arg(program);
     Ok(command)
 }
 
-/// The device of this process in a network.
+/// Returns the name of the test process's veth device in network number `third`.
 fn wire(third: u8) -> String {
     format!("muster{third}")
 }
 
-/// Namespaces of processes that were killed.
+/// Deletes namespaces left behind by killed test processes.
 fn remove_leftovers() -> Result<()> {
     for namespace in tools::namespaces()? {
         let owner = namespace.strip_prefix("muster-").and_then(|rest| rest.split('-').next()?.parse().ok());
         if owner.is_some_and(|pid| !is_process(pid)) {
-            // Another test may be quicker.
+            // Another test may delete it first.
             let _ = ip(&["netns", "delete", &namespace]);
         }
     }

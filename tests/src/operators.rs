@@ -1,4 +1,4 @@
-//! Operators at work: they make enrolment tokens on servers of a fleet, and know which were
+//! Admin clients that create enrolment tokens on a fleet's servers and record which ones were
 //! acknowledged.
 
 use std::collections::BTreeSet;
@@ -17,54 +17,53 @@ use tonic::transport::Channel;
 use crate::raw::{self, Listener};
 use crate::{ClusterFile, Fleet, SOON, Server, eventually_async};
 
-/// Operators that work on one server at the same time.
+/// Number of concurrent clients per server.
 const PER_SERVER: usize = 2;
 
-/// How long one call may take. A server that lost its power never answers.
+/// Timeout for one RPC. A server whose power was cut never responds.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
 
-/// Lines of a server's log that an error shows.
+/// Number of server log lines to include in an error.
 const LOG_LINES: usize = 30;
 
-/// What all operators of a fleet know together.
+/// Creates tokens on a fleet and records the acknowledged ones, in order to detect lost writes.
 #[derive(Debug, Default)]
 pub struct Operators {
     acknowledged: BTreeSet<String>,
-    /// Numbers of tokens, so that each has an id of its own.
+    /// Counter for unique token IDs.
     next: Arc<AtomicU64>,
 }
 
 impl Operators {
-    /// Operators of a fleet, whose first token is still to come: gives the fleet a cluster `prod`
-    /// with a pool `worker`.
+    /// Creates the cluster `prod` with the pool `worker` and returns an empty record.
     ///
     /// # Errors
-    /// If the fleet does not take it.
+    /// Fails if the cluster cannot be created.
     pub fn of(fleet: &Fleet) -> Result<Self> {
         ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
         Ok(Self::default())
     }
 
-    /// How many tokens were acknowledged.
+    /// Returns the number of acknowledged tokens.
     pub fn acknowledged(&self) -> usize {
         self.acknowledged.len()
     }
 
-    /// Makes one token.
+    /// Creates one token on `server` and returns its ID.
     ///
     /// # Errors
-    /// If it is not acknowledged; it may be there all the same.
+    /// Fails if the request is not acknowledged. The token may still have been created.
     pub async fn make_one(&mut self, server: &Server) -> Result<String> {
         let token = make_token(&mut connected(server).await?, &self.next).await?;
         self.acknowledged.insert(token.clone());
         Ok(token)
     }
 
-    /// Asks a server that cannot acknowledge for a token, and waits until it has given up; gives
-    /// the token's id and the reason.
+    /// Requests a token from a server that cannot commit, and waits for the request to fail.
+    /// Returns the token's ID and the error status.
     ///
     /// # Errors
-    /// If it acknowledges, or says nothing.
+    /// Fails if the server acknowledges the request or is unreachable.
     pub async fn be_refused(&mut self, server: &Server) -> Result<(String, Status)> {
         let (id, request) = next_token(&self.next);
         let asked = connected(server).await?.create_token(request).await;
@@ -72,23 +71,23 @@ impl Operators {
         Ok((id, status))
     }
 
-    /// Whether a server lists a token.
+    /// Checks whether `server` lists the token `id`.
     ///
     /// # Errors
-    /// If it does not answer.
+    /// Fails if the server does not respond.
     pub async fn lists(&self, server: &Server, id: &str) -> Result<bool> {
         Ok(listed(server).await?.contains(id))
     }
 
-    /// Waits until each of these servers has acknowledged another token, and looks whether it lists
-    /// every token that was ever acknowledged by any.
+    /// Waits until each of `servers` acknowledges a new token, then checks that it lists every
+    /// token acknowledged so far.
     ///
     /// # Errors
-    /// If it does not.
+    /// Fails if a token is missing or a server acknowledges nothing within the timeout.
     pub async fn nothing_is_lost(&mut self, fleet: &Fleet, servers: &[usize], when: &str) -> Result<()> {
         for &number in servers {
             let server = &fleet.servers[number];
-            // What a server acknowledges it has applied, and all that came before.
+            // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
             eventually_async("a server that acknowledges", SOON, async || {
                 self.make_one(server).await.map_err(|error| format!("{error:#}"))
             })
@@ -102,10 +101,10 @@ impl Operators {
         Ok(())
     }
 
-    /// Waits until these servers let operators in.
+    /// Waits until each of `servers` accepts admin connections.
     ///
     /// # Errors
-    /// If one does not soon.
+    /// Fails if a server does not accept a connection within the timeout.
     pub async fn all_answer(&self, fleet: &Fleet, servers: &[usize]) -> Result<()> {
         for &number in servers {
             let server = &fleet.servers[number];
@@ -118,10 +117,11 @@ impl Operators {
         Ok(())
     }
 
-    /// Sets operators to work on these servers. Each goes on until a call of its own fails.
+    /// Spawns clients that create tokens on each of `servers`. Each client runs until its first
+    /// failed call.
     ///
     /// # Errors
-    /// If a server lets none in.
+    /// Fails if a server does not accept the connection.
     pub async fn work(&self, fleet: &Fleet, servers: &[usize]) -> Result<Work> {
         let (acknowledge, acknowledged) = mpsc::unbounded_channel();
         let mut working = JoinSet::new();
@@ -141,10 +141,10 @@ impl Operators {
         Ok(Work { working, acknowledged })
     }
 
-    /// Waits until so many more tokens were acknowledged.
+    /// Waits for `acks` more acknowledged tokens and records them.
     ///
     /// # Errors
-    /// If they take too long, or all operators gave up.
+    /// Fails on timeout or if all clients have stopped.
     pub async fn count(&mut self, work: &mut Work, acks: u64) -> Result<()> {
         for _ in 0..acks {
             let token = tokio::time::timeout(SOON, work.acknowledged.recv()).await.context("no acknowledgement")?;
@@ -153,8 +153,7 @@ impl Operators {
         Ok(())
     }
 
-    /// Waits until all operators have given up, because their servers answer no more, and counts
-    /// what was acknowledged.
+    /// Waits until every client has stopped on a failed call, and records the acknowledged tokens.
     pub async fn until_all_gave_up(&mut self, mut work: Work) {
         while work.working.join_next().await.is_some() {}
         while let Some(token) = work.acknowledged.recv().await {
@@ -162,14 +161,14 @@ impl Operators {
         }
     }
 
-    /// Calls the operators off, and counts what was acknowledged.
+    /// Aborts the clients and records the acknowledged tokens.
     pub async fn call_off(&mut self, mut work: Work) {
         work.working.abort_all();
         self.until_all_gave_up(work).await;
     }
 }
 
-/// Operators at work.
+/// A handle to running clients that create tokens.
 #[derive(Debug)]
 pub struct Work {
     working: JoinSet<()>,
@@ -181,13 +180,13 @@ async fn connected(server: &Server) -> Result<AdminServiceClient<Channel>> {
     Ok(AdminServiceClient::new(channel))
 }
 
-/// Ids of the tokens that a server lists.
+/// Returns the IDs of the tokens that `server` lists.
 async fn listed(server: &Server) -> Result<BTreeSet<String>> {
     let listed = connected(server).await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
     Ok(listed.items.into_iter().map(|token| token.id).collect())
 }
 
-/// Gives the id of the token once it is acknowledged.
+/// Creates a token and returns its ID once it is acknowledged.
 async fn make_token(operator: &mut AdminServiceClient<Channel>, next: &AtomicU64) -> Result<String> {
     let (id, request) = next_token(next);
     tokio::time::timeout(CALL_WITHIN, operator.create_token(request)).await??;

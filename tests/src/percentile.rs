@@ -1,9 +1,9 @@
-//! Percentiles of what was measured.
+//! Percentiles for benchmark results.
 
 use std::time::Duration;
 
-/// The smallest of the durations that `share` of them do not exceed (the nearest rank), `share`
-/// from 0 to 1; they must be in ascending order. Zero if there are none.
+/// Returns the nearest-rank percentile of the sorted durations in `ascending`, or zero if there are
+/// none. `share` ranges from 0 to 1.
 #[must_use]
 pub fn percentile(ascending: &[Duration], share: f64) -> Duration {
     let rank = (ascending.len() as f64 * share).ceil() as usize;
@@ -15,7 +15,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_one_of_the_durations_and_the_last_at_the_end() {
+    fn percentile_uses_nearest_rank() {
         let hundred: Vec<Duration> = (1..=100).map(Duration::from_millis).collect();
         let at = |share| percentile(&hundred, share).as_millis();
         assert_eq!([at(0.0), at(0.5), at(0.99), at(0.991), at(1.0)], [1, 50, 99, 100, 100]);

@@ -1,5 +1,5 @@
-//! Processes that are started, watched and killed. Each runs in a process group of its own, so that
-//! a kill reaches its children too, and dies with the value that holds it.
+//! Starts, monitors and kills child processes. Each runs in its own process group, so that signals
+//! also reach its children, and is killed when its handle is dropped.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;
@@ -13,13 +13,13 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::eventually;
 
-/// Lines of a log that are worth showing when a test fails.
+/// Number of log lines to show when a test fails.
 const TAIL_LINES: usize = 40;
 
-/// What a command that has ended said.
+/// The exit code and output of a finished command.
 #[derive(Clone, Debug)]
 pub struct Output {
-    /// Exit code; 128 and the signal's number if a signal ended it.
+    /// The exit code, or 128 plus the signal number if a signal terminated the command.
     pub code: i32,
     /// Standard output.
     pub stdout: String,
@@ -28,8 +28,8 @@ pub struct Output {
 }
 
 impl Output {
-    /// Whether `muster` with these arguments did what it was asked. `status` did so also when it
-    /// says that something needs a person.
+    /// Checks whether `muster` with `args` succeeded. For `status`, exit code 9 (attention needed)
+    /// also counts as success.
     pub fn is_done(&self, args: &[&str]) -> bool {
         self.code == 0 || (self.code == 9 && args.first() == Some(&"status"))
     }
@@ -43,8 +43,7 @@ pub(crate) fn tool(name: &str) -> Result<PathBuf> {
     found.with_context(|| format!("`{name}` is not installed; run this test with `tests/run`, which installs it"))
 }
 
-/// A command with a clean environment: only what programs need to run at all, and `home` as the
-/// home directory.
+/// Returns a command with a minimal environment and `HOME` set to `home`.
 pub(crate) fn command(program: &Path, home: &Path) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("HOME", home);
@@ -56,7 +55,7 @@ pub(crate) fn command(program: &Path, home: &Path) -> Command {
     command
 }
 
-/// Has a process load a library before all others, besides those that it is to load already.
+/// Prepends `library` to the command's `LD_PRELOAD`.
 pub(crate) fn preload(command: &mut Command, library: &Path) {
     let before = command.get_envs().find(|(name, _)| *name == "LD_PRELOAD").and_then(|(_, value)| value);
     let mut libraries = library.as_os_str().to_owned();
@@ -67,7 +66,7 @@ pub(crate) fn preload(command: &mut Command, library: &Path) {
     command.env("LD_PRELOAD", libraries);
 }
 
-/// Compiles `src/NAME.c` into a library for [`preload`] and gives its path, below `home`.
+/// Compiles `src/NAME.c` into a shared library under `home` for [`preload`], and returns its path.
 pub(crate) fn build_shim(home: &Path, name: &str) -> Result<PathBuf> {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("src/{name}.c"));
     let shim = home.join(format!("{name}.so"));
@@ -78,7 +77,7 @@ pub(crate) fn build_shim(home: &Path, name: &str) -> Result<PathBuf> {
     Ok(shim)
 }
 
-/// Runs a command to its end, with `input` on its standard input.
+/// Runs a command to completion with `input` on its standard input.
 pub(crate) fn run(mut command: Command, input: &str) -> Result<Output> {
     let program = command.get_program().to_owned();
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
@@ -95,7 +94,7 @@ pub(crate) fn run(mut command: Command, input: &str) -> Result<Output> {
 fn feed(child: &mut Child, input: &str) -> Result<()> {
     let mut stdin = child.stdin.take().context("no standard input")?;
     match stdin.write_all(input.as_bytes()) {
-        // It did not want to read.
+        // The child closed its standard input without reading it.
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
         written => Ok(written?),
     }
@@ -105,7 +104,7 @@ fn code_of(status: ExitStatus) -> i32 {
     status.code().or_else(|| status.signal().map(|signal| 128 + signal)).unwrap_or(-1)
 }
 
-/// A process in the background whose words go to a log file. Dropping it kills it.
+/// A background process whose output goes to a log file. It is killed on drop.
 #[derive(Debug)]
 pub(crate) struct Process {
     child: Child,
@@ -114,8 +113,8 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts it with `input` on its standard input; standard output and error are appended to
-    /// `log`.
+    /// Spawns `command` with `input` on its standard input. Standard output and error are appended
+    /// to `log`.
     pub(crate) fn start(mut command: Command, input: &str, log: &Path) -> Result<Self> {
         let program = command.get_program().to_owned();
         let file = open_log(log)?;
@@ -125,12 +124,12 @@ impl Process {
         Ok(Self { child, log: log.to_owned(), code: None })
     }
 
-    /// Its number.
+    /// Returns the PID.
     pub(crate) fn id(&self) -> u32 {
         self.child.id()
     }
 
-    /// Its exit code, if it has ended.
+    /// Returns the exit code, or `None` if the process is still running.
     pub(crate) fn ended(&mut self) -> Result<Option<i32>> {
         if self.code.is_none() {
             self.code = self.child.try_wait()?.map(code_of);
@@ -138,7 +137,7 @@ impl Process {
         Ok(self.code)
     }
 
-    /// Waits for its end and gives its exit code.
+    /// Waits for the process to exit and returns its exit code.
     pub(crate) fn wait(&mut self, within: Duration) -> Result<i32> {
         let log = self.log.clone();
         eventually("the end of the process", within, || match self.ended() {
@@ -148,24 +147,24 @@ impl Process {
         })
     }
 
-    /// SIGKILL, to it and its children. It is gone when this returns.
+    /// Sends SIGKILL to the process group and waits for the process to exit.
     pub(crate) fn kill(&mut self) -> Result<()> {
         self.signal(Signal::KILL)?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// SIGKILL, without waiting for the end.
+    /// Sends SIGKILL to the process group without waiting.
     pub(crate) fn strike(&self) -> Result<()> {
         Ok(kill_process_group(Pid::from_child(&self.child), Signal::KILL)?)
     }
 
-    /// SIGTERM; see its end with [`Process::wait`].
+    /// Sends SIGTERM to the process group. Use [`Process::wait`] to wait for the exit.
     pub(crate) fn terminate(&mut self) -> Result<()> {
         self.signal(Signal::TERM)
     }
 
-    /// Sends a signal to it and its children, if it has not ended.
+    /// Sends `signal` to the process group, unless the process has exited.
     pub(crate) fn signal(&mut self, signal: Signal) -> Result<()> {
         if self.ended()?.is_some() {
             return Ok(());
@@ -191,7 +190,7 @@ fn open_log(path: &Path) -> Result<File> {
     file.with_context(|| format!("{} can't be opened", path.display()))
 }
 
-/// The last lines of a log.
+/// Returns the last lines of a log file.
 pub(crate) fn tail(log: &Path) -> String {
     let text = std::fs::read(log).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();
@@ -208,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_gives_its_words_and_its_code() {
+    fn run_captures_output_and_exit_code() {
         let home = tempfile::tempdir().unwrap();
         let output = run(mk_shell(home.path()), "echo out; echo err >&2; exit 3").unwrap();
         assert_eq!((output.code, output.stdout.as_str(), output.stderr.as_str()), (3, "out\n", "err\n"));
@@ -216,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kill_reaches_the_children() {
+    fn kill_terminates_child_processes() {
         let home = tempfile::tempdir().unwrap();
         let (log, pid) = (home.path().join("log"), home.path().join("pid"));
         let script = format!("sleep 600 & echo $! > {0}.new && mv {0}.new {0}; wait", pid.display());
@@ -225,7 +224,7 @@ mod tests {
         let child = eventually("the child's pid", SOON, read).unwrap();
         process.kill().unwrap();
         let state = || std::fs::read_to_string(format!("/proc/{}/stat", child.trim())).unwrap_or_default();
-        // Gone, or a zombie that nobody reaps.
+        // An unreaped zombie counts as terminated.
         let gone = || if state().is_empty() || state().contains(") Z ") { Ok(()) } else { Err(state()) };
         eventually("the child's end", MOMENT, gone).unwrap();
     }

@@ -1,4 +1,4 @@
-//! A real Prometheus that scrapes servers.
+//! Runs a real Prometheus that scrapes the test servers.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use crate::process::{Process, command, run, tool};
 use crate::{Output, Server, WHILE, eventually};
 
-/// Scrapes servers once a second, as the job `muster`.
+/// A Prometheus process that scrapes the servers once per second, under the job `muster`.
 pub struct Prometheus {
     tool: PathBuf,
     home: PathBuf,
@@ -17,10 +17,10 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts Prometheus with its data below `home`.
+    /// Starts Prometheus with its data under `home` and waits until it scrapes all `servers`.
     ///
     /// # Errors
-    /// If it is not installed or does not start.
+    /// Fails if Prometheus is not installed, does not start or cannot scrape a server.
     pub fn start(home: &Path, servers: &[Server]) -> Result<Self> {
         let (program, tool) = (tool("prometheus")?, tool("promtool")?);
         let targets: Vec<String> = servers.iter().map(|server| format!("'{}:9080'", server.address())).collect();
@@ -44,10 +44,10 @@ impl Prometheus {
         Ok(prometheus)
     }
 
-    /// The values that an expression has now; those that are no number are left out.
+    /// Runs an instant PromQL query and returns its values, omitting NaN.
     ///
     /// # Errors
-    /// If Prometheus does not take it.
+    /// Fails if Prometheus rejects the expression.
     pub fn query(&self, expression: &str) -> Result<Vec<f64>> {
         let output = self.promtool(&["query", "instant", &self.url, expression])?;
         ensure!(output.code == 0, "{expression}: {output:?}");
@@ -55,10 +55,10 @@ impl Prometheus {
         Ok(output.stdout.lines().filter_map(value).filter(|value: &f64| !value.is_nan()).collect())
     }
 
-    /// Runs its tool for rules.
+    /// Runs `promtool` with `args`.
     ///
     /// # Errors
-    /// If it can't be started.
+    /// Fails if `promtool` cannot be started.
     pub fn promtool(&self, args: &[&str]) -> Result<Output> {
         let mut tool: Command = command(&self.tool, &self.home);
         tool.args(args);

@@ -1,8 +1,8 @@
-//! Clients without any program of ours in between: what a thief, a clone or a broken agent could
-//! send.
+//! Raw gRPC clients that bypass the CLI and agent, to send what an attacker, a clone or a faulty
+//! agent could send.
 //!
-//! [`Applicant`] enrols step by step, [`Certified`] holds a certificate, [`Attached`] is a node's
-//! stream, and [`call`] sends an empty message to any RPC of any listener.
+//! [`Applicant`] enrols step by step, [`Certified`] holds a node certificate, [`Attached`] is a
+//! node's stream, and [`call`] sends an empty message to any RPC on any listener.
 
 mod applicant;
 mod attached;
@@ -23,22 +23,22 @@ pub use attached::{Attached, words_of};
 pub use call::{Outcome, call, rpcs};
 pub use certified::{Certified, operator};
 
-/// A listener of a server.
+/// One of a server's gRPC listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listener {
-    /// 9443.
+    /// The enrolment listener, on port 9443.
     Enrolment,
-    /// 9444.
+    /// The listener for enrolled nodes, on port 9444.
     Nodes,
-    /// 9445.
+    /// The admin API listener, on port 9445.
     Operators,
 }
 
 impl Listener {
-    /// All of them.
+    /// All listeners.
     pub const ALL: [Listener; 3] = [Listener::Enrolment, Listener::Nodes, Listener::Operators];
 
-    /// Its port.
+    /// Returns the listener's TCP port.
     pub const fn port(self) -> u16 {
         match self {
             Listener::Enrolment => 9443,
@@ -48,32 +48,33 @@ impl Listener {
     }
 }
 
-/// Waits for an answer of a server, but not for ever: a test that hangs tells nothing.
+/// Awaits a server response with a timeout, so that a test fails instead of hanging.
 async fn soon<T>(what: &str, answer: impl Future<Output = T>) -> Result<T> {
     tokio::time::timeout(SOON, answer).await.with_context(|| format!("{what}: no answer within {SOON:?}"))
 }
 
-/// A connection to a listener, with this identity or none. The server is checked as any client
-/// checks it.
+/// Connects to `listener` with an optional client identity. The server is verified against the
+/// fleet's pin, as by a real client.
 ///
 /// # Errors
-/// If the server can't be reached, or does not let the identity in at once.
+/// Fails if the server is unreachable or rejects the identity during the handshake.
 pub async fn connect(server: &Server, listener: Listener, identity: Option<TlsIdentity>) -> Result<Channel> {
     connect_to_port(server, listener.port(), identity).await
 }
 
-/// A connection to a server's port for peers, with the key and certificate on the disk of `victim`.
+/// Connects to the peer port of `server` with the key and certificate read from the disk of
+/// `victim`.
 ///
 /// # Errors
-/// As [`connect`], or if they can't be read.
+/// Fails if the credentials cannot be read, or as [`connect`] does.
 pub async fn connect_as_peer(server: &Server, victim: &Server) -> Result<Channel> {
     connect_to_peers(server, crate::liar::identity_of(victim)?).await
 }
 
-/// Connects to a server's port for peers with this identity.
+/// Connects to the peer port of `server` with `identity`.
 ///
 /// # Errors
-/// As [`connect`].
+/// See [`connect`].
 pub async fn connect_to_peers(server: &Server, identity: TlsIdentity) -> Result<Channel> {
     connect_to_port(server, 9446, Some(identity)).await
 }
@@ -85,8 +86,7 @@ async fn connect_to_port(server: &Server, port: u16, identity: Option<TlsIdentit
     Ok(soon("a connection", connect_server(&url, Arc::new(config))).await??)
 }
 
-/// The pin of the fleet root as the operator's context has it, so that no call is needed to know
-/// it.
+/// Reads the root CA pin from the CLI configuration, which needs no RPC.
 fn operator_pin(server: &Server) -> Result<muster_trust::Pin> {
     let text = std::fs::read_to_string(server.operator_config())?;
     let config: toml::Value = toml::from_str(&text)?;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 /// A file of the source tree.
 #[derive(Clone, Debug)]
 pub struct Tracked {
-    /// Relative to the root, with `/`.
+    /// The path relative to the repository root, with `/` separators.
     pub path: String,
-    /// Its content; empty if it is not UTF-8.
+    /// The file's contents, or an empty string if they are not UTF-8.
     pub text: String,
 }
 
@@ -36,7 +36,7 @@ pub fn all() -> Vec<Tracked> {
     files
 }
 
-/// Returns the Rust source files, without generated ones.
+/// Returns the Rust source files, excluding generated ones.
 pub fn rust() -> Vec<Tracked> {
     all().into_iter().filter(|file| file.path.ends_with(".rs") && !file.path.contains("zz_generated")).collect()
 }

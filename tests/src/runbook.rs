@@ -1,43 +1,43 @@
-//! A page of commands, as a person reads it: who types what where, and what is printed then.
+//! Parses a Markdown runbook into commands, the hosts to run them on, and their expected output.
 
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// What stands for words that differ each time.
+/// The wildcard for text that varies between runs.
 const ANYTHING: char = '…';
 
-/// One thing that a page has its reader do.
+/// One step of a runbook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// The nearest heading above it.
+    /// The nearest heading above the step.
     pub section: String,
-    /// Its line in the page.
+    /// The step's line number in the runbook.
     pub line: usize,
-    /// The command to type, or the settings to write.
+    /// The command to run, or the settings to write.
     pub does: Action,
 }
 
-/// What a reader does.
+/// The action of a runbook step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Types a command.
+    /// Runs a command.
     Command {
-        /// The word before the `$`: where to type it.
+        /// The host to run the command on: the prompt before the `$`.
         host: String,
-        /// The command.
+        /// The command line.
         text: String,
-        /// What is said of it on the same line.
+        /// The trailing `#` comment on the command line.
         comment: String,
-        /// Lines that it prints, among others.
+        /// Lines that the output must contain, possibly among others.
         shown: Vec<String>,
     },
-    /// Writes these settings (a block marked `toml`).
+    /// Writes these settings, taken from a `toml` code block.
     Settings(String),
 }
 
-/// Everything that a page has its reader do, in its order.
+/// Parses the steps of a Markdown runbook, in order.
 ///
 /// # Errors
-/// If a block is neither commands nor settings.
+/// Fails if a code block line appears before any command or settings block.
 pub fn steps(page: &str) -> Result<Vec<Step>> {
     let (mut steps, mut section, mut block): (Vec<Step>, _, Option<&str>) = (Vec::new(), String::new(), None);
     for (line, text) in (1..).zip(page.lines()) {
@@ -70,13 +70,14 @@ pub fn steps(page: &str) -> Result<Vec<Step>> {
     Ok(steps)
 }
 
-/// Prompt and command of a line that has both.
+/// Splits a `host$ command` line into host and command.
 fn typed(line: &str) -> Option<(&str, &str)> {
     let (host, text) = line.split_once("$ ")?;
     host.chars().all(|c| c.is_ascii_lowercase()).then_some((host, text))
 }
 
-/// Whether all these lines were printed, in this order. Blanks count as one, and `…` is anything.
+/// Checks whether `printed` contains the lines in `shown`, in order. Whitespace is normalized and
+/// `…` matches any text.
 pub fn shows(printed: &str, shown: &[String]) -> bool {
     let mut lines = printed.lines();
     shown.iter().all(|wanted| lines.any(|line| is_like(&words(line), &words(wanted))))
@@ -101,11 +102,11 @@ fn is_like(line: &str, wanted: &str) -> bool {
     line.ends_with(last)
 }
 
-/// Puts what was printed in the place of each `…` of a command: the newest word that begins the
-/// same way and follows the same word.
+/// Completes each word of `command` that ends in `…` from earlier output. It uses the last word in
+/// `printed` that has the same prefix and the same preceding word.
 ///
 /// # Errors
-/// If nothing of the kind was printed.
+/// Fails if `printed` contains no such word.
 pub fn filled_in(command: &str, printed: &str) -> Result<String> {
     let mut filled = command.to_owned();
     while let Some((before, after)) = filled.split_once(ANYTHING) {
@@ -131,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_read_as_commands_what_they_print_and_settings() {
+    fn runbook_parses_into_commands_output_and_settings() {
         let page = "# A\n```\nhere$ one   # why\nout $ 1\nnew$  two\n```\n## B\ntext$ no\n```toml\n[a]\nb = 1\n```\n";
         let read = steps(page).unwrap();
         let seen: Vec<_> = read.iter().map(|step| (step.section.as_str(), step.line, step.does.clone())).collect();
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_are_found_in_their_order_whatever_stands_for_what_differs() {
+    fn expected_lines_match_in_order_with_wildcards() {
         let printed = "ID   STATE\n1    up   voter\n2    down  voter\n";
         let shows = |lines: &[&str]| shows(printed, &lines.iter().map(|&line| line.to_owned()).collect::<Vec<_>>());
         assert!(shows(&[]) && shows(&["ID STATE", "2 … voter"]) && shows(&["… up …"]));
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_filled_in_with_what_was_printed_last_after_the_same_word() {
+    fn placeholders_are_filled_from_latest_matching_output() {
         let printed = "--ca sha256:1\njoin https://a --ca sha256:2\napprove 4 --fingerprint sha256:3";
         let filled = filled_in("join https://… --ca sha256:… x", printed).unwrap();
         assert_eq!(filled, "join https://a --ca sha256:2 x");

@@ -1,4 +1,4 @@
-//! Collects what everybody on the machine can read of processes while a scenario runs.
+//! Records the command lines of all processes during a test, since any local user can read them.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 
-/// Between two looks: even the shortest command lives for tens of milliseconds, and a look costs a
-/// millisecond or two.
+/// Sampling interval. The shortest command runs for tens of milliseconds, and a sample takes 1 to 2
+/// ms.
 const EVERY: Duration = Duration::from_millis(10);
 
 /// Samples every process's argument list until it is stopped.
@@ -22,14 +22,14 @@ pub struct Sampler {
 }
 
 impl Sampler {
-    /// Begins.
+    /// Starts sampling on a background thread.
     pub fn start() -> Self {
         let ending = Arc::new(AtomicBool::new(false));
         let told = Arc::clone(&ending);
         let thread = spawn(move || {
             let mut seen = BTreeSet::new();
             loop {
-                // Asked before looking: after the end was told there is one more whole look.
+                // Read the flag first, so that one full sample is taken after the stop request.
                 let last = told.load(Ordering::Acquire);
                 sample(&mut seen);
                 if last {
@@ -41,11 +41,11 @@ impl Sampler {
         Self { ending, thread }
     }
 
-    /// Ends, and writes every argument list that was seen to `file`, one per line. Gives their
-    /// number.
+    /// Stops sampling, writes each distinct argument list to `file` on its own line, and returns
+    /// their count.
     ///
     /// # Errors
-    /// If the file can't be written.
+    /// Fails if the file cannot be written or the sampling thread panicked.
     pub fn write_to(self, file: &Path) -> Result<usize> {
         self.ending.store(true, Ordering::Release);
         let seen = self.thread.join().map_err(|_| anyhow!("the sampler panicked"))?;
@@ -61,7 +61,7 @@ fn sample(seen: &mut BTreeSet<Vec<u8>>) {
     let processes =
         entries.filter(|entry| entry.file_name().to_string_lossy().bytes().all(|byte| byte.is_ascii_digit()));
     for process in processes {
-        // It may have ended meanwhile.
+        // The process may have exited in the meantime.
         if let Ok(arguments) = fs::read(process.path().join("cmdline")) {
             seen.insert(arguments);
         }
@@ -74,11 +74,11 @@ mod tests {
     use crate::{MOMENT, eventually};
 
     #[test]
-    fn the_arguments_of_a_process_are_seen() {
+    fn sampler_records_process_arguments() {
         let home = tempfile::tempdir().unwrap();
         let sampler = Sampler::start();
         let mut child = std::process::Command::new("sleep").arg("4242.5").spawn().unwrap();
-        // Not its name: that is there a moment before its arguments are.
+        // Wait for `cmdline`, because the process name is visible slightly before the arguments.
         let arguments = || fs::read_to_string(format!("/proc/{}/cmdline", child.id())).unwrap_or_default();
         let begun = || if arguments().starts_with("sleep") { Ok(()) } else { Err(arguments()) };
         eventually("sleep", MOMENT, begun).unwrap();

@@ -1,4 +1,5 @@
-//! Sends one HTTP/2 request to an API server, on the stack that the gRPC clients already link.
+//! A minimal HTTP/2 client for the Kubernetes API, built on the libraries that the gRPC clients
+//! already link.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::report::Failure;
 
 /// The timeout of a request, including the connection.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// The largest response. etcd stores no object larger than 1.5 MiB by default.
+/// The maximum response size in bytes. By default, etcd stores no object larger than 1.5 MiB.
 pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
 /// Implements [`Host::api_request`]. The kubeconfig is read each time, because certificates rotate.

@@ -23,7 +23,8 @@ pub(super) struct Kubeconfig<'a> {
 }
 
 impl<'a> Kubeconfig<'a> {
-    /// Reads the file. Errors never quote it, because it may hold a key.
+    /// Reads the kubeconfig at `path`. Errors never quote its content, because it may contain a
+    /// private key.
     pub(super) fn read(host: &'a dyn Host, path: &'a str) -> Result<Self, String> {
         let content = Zeroizing::new(host.read(path).map_err(|error| format!("cannot read {path}: {error}"))?);
         let config: Value = serde_saphyr::from_slice(&content).map_err(|_| format!("{path} is not valid YAML"))?;

@@ -1,4 +1,4 @@
-//! The HTTPS client against a TLS and HTTP/2 server on loopback.
+//! Tests of the API client against a TLS and HTTP/2 server on loopback.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -87,7 +87,7 @@ fn write_kubeconfig(host: &Machine, path: &str, port: u16, ca: &Ca, user: &Value
 }
 
 #[tokio::test]
-async fn the_kubelets_credentials_read_and_annotate_its_node() {
+async fn kubelet_credentials_read_and_annotate_own_node() {
     const PEM: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
     let (root, ca, key) = (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate().unwrap());
     let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
@@ -117,7 +117,7 @@ async fn the_kubelets_credentials_read_and_annotate_its_node() {
 }
 
 #[tokio::test]
-async fn inline_credentials_work_and_errors_never_quote_them() {
+async fn inline_credentials_work_and_are_not_leaked_in_errors() {
     let (root, ca, key) =
         (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
     let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);

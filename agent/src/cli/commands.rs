@@ -1,4 +1,4 @@
-//! The commands.
+//! Implementations of the `muster-agent` subcommands.
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -28,7 +28,7 @@ use crate::settings::Settings;
 use crate::state_lock::StateLock;
 use crate::wire;
 
-/// A line on standard output.
+/// Prints a line to standard output, ignoring write errors.
 macro_rules! say {
     ($($part:tt)*) => { super::print(&format!("{}\n", format_args!($($part)*))) };
 }
@@ -38,14 +38,14 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
         Ok(settings) => settings,
         Err(code) => return code,
     };
-    // With a handler installed, SIGHUP does not end the process. So the agent outlives the terminal
-    // session in which it was started.
+    // With a handler installed, SIGHUP does not terminate the process, so the agent keeps running
+    // when its terminal closes.
     drop(signal(SignalKind::hangup()));
     let (shutdown, at_once) = (CancellationToken::new(), CancellationToken::new());
     let executor = executor(&args, shutdown.clone());
     tokio::spawn(cancel_on_signals(shutdown.clone(), at_once.clone()));
-    // Tell systemd that the start succeeded: the settings are valid. A fleet that does not answer
-    // yet is not a failure to start. Without systemd this does nothing.
+    // Notify systemd as soon as the settings are valid: an unreachable server is not a startup
+    // failure. This is a no-op without systemd.
     drop(sd_notify::notify(&[NotifyState::Ready]));
     let end_of_run = tokio::select! {
         end_of_run = session::run(settings, executor, shutdown) => end_of_run,
@@ -80,7 +80,8 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
     Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string()).with_shutdown(shutdown)))
 }
 
-/// For a command that a person types: it goes by what the fleet said last.
+/// Creates an executor for an interactive command, using the preflight requirements last received
+/// from a server.
 fn by_hand(place: &Folders) -> Executor {
     let executor = Executor::kubeadm(Arc::new(mk_machine(place, String::new())));
     executor.require(Some(crate::preflight::remembered(&place.state_dir)));
@@ -92,7 +93,8 @@ fn mk_machine(place: &Folders, tag: String) -> Machine {
     Machine::new(place.root.clone(), &path, tag).with_proxy(proxy)
 }
 
-/// The first signal asks for an orderly stop, the second ends the process.
+/// Cancels `first` (graceful shutdown) on the first SIGTERM or SIGINT, and `second` (immediate
+/// exit) on the next.
 async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) {
     let (Ok(mut terminate), Ok(mut interrupt)) = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()))
     else {
@@ -140,12 +142,12 @@ fn print_rows(rows: &[Row]) {
     }
 }
 
-/// For systemd units: whether a server is configured.
+/// Exits with 0 if a server is configured. Used by systemd's `ExecCondition=`.
 pub(super) fn configured(place: &Folders) -> ExitCode {
     match Surroundings::of_process() {
         Ok(around) if around.name_a_server(&place.state_dir) => ExitCode::SUCCESS,
         Ok(_) => end(1, &SettingsError::NoServer.to_string()),
-        // Start the agent anyway: it reports what is wrong, at every restart.
+        // Start the agent anyway, so that it reports the invalid settings on every restart.
         Err(_) => ExitCode::SUCCESS,
     }
 }
@@ -174,7 +176,8 @@ async fn planned(args: &RunArgs, settings: &Settings) -> Result<Option<String>, 
         return Ok(None);
     };
     let standing = JournalFile::in_dir(&settings.state_dir).load()?.standing();
-    // Without requirements: a report that passed by old ones could release secrets.
+    // No requirements are set: a report that passed against outdated ones could make the server
+    // release secrets.
     let preflight = executor(args, CancellationToken::new()).preflight(standing, None).await;
     let message = first_instruction(settings, &keyring, &identity, &preflight).await?;
     let instruction = wire::instruction(message).map_err(|error| Error::Failed { message: error.to_string() })?;
@@ -286,7 +289,7 @@ fn confirmed() -> bool {
         return false;
     }
     print!("Reset this machine and forget its identity? Type yes: ");
-    // If the question can't be shown, the answer is no.
+    // If the prompt cannot be shown, treat the answer as no.
     if std::io::stdout().flush().is_err() {
         return false;
     }

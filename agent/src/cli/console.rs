@@ -1,5 +1,5 @@
-//! `muster-agent console`: the machine's own screen. It shows which machine this is, the key to
-//! compare, and what the machine waits for.
+//! `muster-agent console`: a status page for the machine's local console, with its identity, key
+//! fingerprint and join status.
 
 use std::io::{IsTerminal, Write as _};
 use std::process::ExitCode;
@@ -12,7 +12,7 @@ use crate::status::Status;
 
 /// The refresh interval.
 const LOOK: Duration = Duration::from_secs(1);
-/// The narrowest screen that a machine starts with.
+/// The minimum console width, in characters.
 const COLUMNS: usize = 80;
 /// The column in which the values of all rows begin.
 const INDENT: usize = 14;
@@ -21,7 +21,7 @@ const KEY_HALF: usize = 7 + 32;
 /// Moves the cursor to the top left and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
-/// On a terminal, refreshes the page until the process is ended. Otherwise prints it once.
+/// Prints the status page once, or keeps refreshing it if standard output is a terminal.
 pub(super) async fn run(place: &Folders) -> ExitCode {
     let sources = Sources::of(&place.root, &place.dmi_dir);
     let mut shown = String::new();
@@ -47,7 +47,8 @@ fn page(facts: &Facts, status: Option<&Status>, now_ms: u64) -> String {
         None => rows.push(("State", "no agent has run here yet: it starts where a kernel argument, a credential or /etc/muster/agent.toml names a server".to_owned())),
         Some(status) => {
             let node = [&status.cluster, &status.node].map(String::as_str).join("/");
-            // Split in two: people compare the key by eye, and it is wider than the screen.
+            // The fingerprint is wider than the console, so it is split across 2 lines for visual
+            // comparison.
             let (key, rest) = status.key.split_at_checked(KEY_HALF).unwrap_or((status.key.as_str(), ""));
             rows.extend([
                 ("Fleet", status.servers.join(", ")),
@@ -63,7 +64,7 @@ fn page(facts: &Facts, status: Option<&Status>, now_ms: u64) -> String {
     format!("Muster, on {}\n\n{}", plain(&facts.hostname), lines.collect::<String>())
 }
 
-/// In whole minutes, so that the screen does not flicker.
+/// Formats a duration with a resolution of at least 1 minute, so that the console does not flicker.
 fn for_how_long(ms: u64) -> String {
     match ms / 60_000 {
         0 => "for less than a minute".to_owned(),
@@ -72,7 +73,7 @@ fn for_how_long(ms: u64) -> String {
     }
 }
 
-/// One value, on as many lines as it needs.
+/// Formats a labelled row, wrapping the value to the console width.
 fn row(name: &str, value: &str) -> String {
     let mut text = format!("{name:<INDENT$}");
     let mut column = INDENT;
@@ -103,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_stands_before_the_machine_sees_what_it_is_and_what_it_waits_for() {
+    fn page_shows_identity_key_and_status() {
         let facts = Facts { serial: "CZ\x1b[2J1".into(), ..facts::invented("rack7-3") };
         let status = Status {
             key: format!("sha256:{}", "ab".repeat(32)),
@@ -125,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_agent_it_says_when_one_starts() {
+    fn page_explains_when_agent_starts_if_none_has_run() {
         let page = page(&facts::invented("a"), None, 0);
         let words: Vec<&str> = page.split_whitespace().collect();
         assert!(words.join(" ").contains("/etc/muster/agent.toml names a server"), "{page}");

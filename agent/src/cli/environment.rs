@@ -1,22 +1,22 @@
-//! The environment of the process, read here and nowhere else.
+//! The only module that reads the process environment.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::host::Proxy;
 
-/// The variables that the agent uses.
+/// The environment variables that the agent uses.
 #[derive(Default)]
 pub(super) struct Environment {
-    /// `MUSTER_AGENT_*` without the prefix, in lower case; empty values left out.
+    /// The non-empty `MUSTER_AGENT_*` variables, keyed by lower-case name without the prefix.
     pub(super) settings: BTreeMap<String, String>,
-    /// systemd's directory of credentials for this unit.
+    /// The unit's systemd credentials directory (`CREDENTIALS_DIRECTORY`).
     pub(super) credentials: Option<PathBuf>,
-    /// Where programs are looked for.
+    /// The value of `PATH`.
     pub(super) path: String,
-    /// `MUSTER_LOG`.
+    /// The log filter from `MUSTER_LOG`.
     pub(super) log: Option<String>,
-    /// `HTTPS_PROXY` and `NO_PROXY`, which only the programs that the agent runs obey.
+    /// The proxy from `HTTPS_PROXY` and `NO_PROXY`. Only child processes use it.
     pub(super) proxy: Option<Proxy>,
 }
 

@@ -12,8 +12,10 @@ const PREFIX: &str = "io.systemd.credential:muster.";
 const OEM_STRINGS: u8 = 11;
 const END: u8 = 127;
 
-/// The `muster.*` credentials by short name, from `table` (`/sys/firmware/dmi/tables/DMI`), which
-/// only root can read. Empty if there is no such table. Parsing stops where it is truncated.
+/// Returns the `muster.*` credentials in the SMBIOS `table`, keyed by name without the prefix.
+///
+/// The table is normally `/sys/firmware/dmi/tables/DMI`, which only root can read. Returns an empty
+/// map if it cannot be read. A truncated table is parsed up to its last complete structure.
 pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     let table = fs::read(table).unwrap_or_default();
     let (mut rest, mut found) = (table.as_slice(), BTreeMap::new());
@@ -28,9 +30,9 @@ pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     found
 }
 
-/// Splits off one structure: its type, its strings, and the rest of the table (DSP0134, 6.1). A
-/// structure is a formatted part whose length is in its second byte, then zero-terminated strings,
-/// then one more zero.
+/// Parses one SMBIOS structure and returns its type, its strings and the rest of the table
+/// (DSP0134, 6.1). A structure consists of a formatted area whose length is in its second byte,
+/// zero-terminated strings, and a final zero.
 fn structure(table: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (kind, length) = (*table.first()?, usize::from(*table.get(1)?));
     let strings = table.get(length.max(4)..)?;
@@ -42,7 +44,7 @@ fn structure(table: &[u8]) -> Option<(u8, &[u8], &[u8])> {
 mod tests {
     use super::*;
 
-    /// A table of one structure that is passed over, these OEM strings, and the end.
+    /// Builds a table with one unrelated structure, the given OEM strings and the end marker.
     fn mk_table(strings: &[&str]) -> Vec<u8> {
         let mut table = vec![1, 6, 1, 0, 1, 2];
         table.extend(b"QEMU\0\0");
@@ -59,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_hypervisor_put_into_the_firmware_is_found() {
+    fn credentials_are_read_from_smbios_oem_strings() {
         let table = mk_table(&[
             "$HUA0464",
             "io.systemd.credential:muster.server=10.0.0.5:9443",
@@ -72,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_that_breaks_off_anywhere_has_what_came_before() {
+    fn truncated_table_yields_complete_structures() {
         assert!(credentials(Path::new("/does/not/exist")).is_empty());
         let table = mk_table(&["io.systemd.credential:muster.ca=x"]);
         let counts: Vec<usize> = (0..=table.len()).map(|end| read(&table[..end]).len()).collect();

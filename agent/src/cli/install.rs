@@ -1,5 +1,5 @@
-//! `muster-agent install`: installs the agent as a service, on this system or on a disk image that
-//! does not run yet.
+//! `muster-agent install`: installs the agent as a systemd service, on the running system or in a
+//! mounted image.
 
 #[cfg(test)]
 mod field;
@@ -20,14 +20,15 @@ use system::System;
 /// The service's token file, readable only by root. It is not needed after enrolment.
 const TOKEN: &str = "/etc/muster/token";
 const UNIT: &str = "muster-agent.service";
-/// The same unit that packages bring.
+/// The systemd unit, identical to the one shipped in packages.
 const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.service");
-/// Where packages and images install the agent. From there it is not copied.
+/// Standard paths of the binary in packages and images. An agent that runs from one of them is not
+/// copied.
 const OWN_PLACES: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
-/// Where the agent is put for the system that an initramfs starts. It is a separate tmpfs, because
-/// some systems mount /run with `noexec`.
+/// The directory in which an initramfs leaves the agent for the booted system. It is a separate
+/// tmpfs, because some systems mount /run with `noexec`.
 const NEXT_ROOT_PLACE: &str = "/run/muster-boot";
-/// Mount options of that tmpfs. Its size is several times the agent's.
+/// Mount options of the handover tmpfs. The size is several times that of the binary.
 const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
@@ -41,12 +42,12 @@ pub(super) fn run(args: &InstallArgs) -> ExitCode {
     }
 }
 
-/// Why it is not installed.
+/// An installation error.
 enum Failed {
     Settings(SettingsError),
     Disk(PathBuf, io::Error),
     Service(String),
-    /// Found before anything is written.
+    /// The target system is unsupported. Detected before anything is written.
     Unsupported(String),
 }
 
@@ -75,7 +76,7 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Faile
             format!("{}/muster-agent", folder.trim_end_matches('/'))
         }
     };
-    // The unit of a package finds the program only at the usual places.
+    // The packaged unit finds the binary only at the standard paths.
     let packaged = ["/usr/lib/systemd/system", "/lib/systemd/system"].into_iter();
     let mut packaged =
         packaged.filter(|folder| within(folder).join(UNIT).exists() && OWN_PLACES.contains(&place.as_str()));
@@ -93,7 +94,7 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Faile
         // Strings, lists of strings and paths can always be serialised as TOML.
         write(&settings, 0o644, toml::to_string(&file).unwrap_or_default().as_bytes())?;
     }
-    // Done by hand, because systemctl can't be used on a system that does not run.
+    // Create the symlink directly, because systemctl cannot manage a system that is not running.
     enable(&units, Path::new(packaged.unwrap_or("/etc/systemd/system")))?;
     if !is_own {
         return Ok(format!("installed as {place} in {}; it starts with that system", args.root.display()));
@@ -114,14 +115,14 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Faile
     Ok("installed, and started as muster-agent.service; `muster-agent console` shows what it waits for".to_owned())
 }
 
-/// The unit for an agent at that path. systemd looks for programs in few folders, and before
-/// version 239 in none.
+/// Returns the unit text with the absolute path of the binary. systemd searches only a few
+/// directories for executables, and none before version 239.
 fn unit_for(program: &Path) -> String {
     UNIT_TEXT.replace("=muster-agent ", &format!("={} ", program.display()))
 }
 
-/// Puts the agent and its unit where the next root file system finds them. The settings come from
-/// the kernel command line or the firmware.
+/// Installs the agent and its unit from an initramfs into `/run`, for the system that boots next.
+/// The settings come from the kernel command line or the firmware.
 fn hand_over() -> Result<String, Failed> {
     let place = Path::new(NEXT_ROOT_PLACE);
     let program = std::env::current_exe().map_err(at(Path::new("muster-agent")))?;
@@ -146,7 +147,7 @@ fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), Failed> {
     files::replace(path, mode, content).map_err(at(path))
 }
 
-/// Does what `systemctl enable` would: links the unit in `folder` into `units`.
+/// Enables the unit in `folder` by creating a symlink under `units`, like `systemctl enable`.
 fn enable(units: &Path, folder: &Path) -> Result<(), Failed> {
     let wants = units.join("multi-user.target.wants");
     files::make_directory(&wants, 0o755).map_err(at(&wants))?;
@@ -194,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_system_on_a_disk_gets_agent_unit_settings_and_token() {
+    fn install_into_image_writes_binary_unit_settings_and_token() {
         let root = tempfile::tempdir().unwrap();
         let token = root.path().join("given");
         fs::write(&token, "mst-token\n").unwrap();
@@ -208,7 +209,7 @@ mod tests {
             "--token-file",
             token.to_str().unwrap(),
         ];
-        // Twice: an installer may run again.
+        // Installation must be idempotent.
         for _ in 0..2 {
             assert!(install(&mk_args(root.path(), &told)).is_ok());
         }
@@ -231,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_is_told_by_its_kernel_needs_no_settings_and_wrong_ones_are_refused() {
+    fn settings_are_optional_but_invalid_ones_are_rejected() {
         let root = tempfile::tempdir().unwrap();
         assert!(install(&mk_args(root.path(), &[])).is_ok());
         assert!(!root.path().join("etc/muster").exists());

@@ -1,11 +1,11 @@
-//! Refuses to go on without root, before a token is used or anything is written.
+//! Checks for root privileges before a token is used or anything is written.
 
 use std::path::Path;
 
 use super::Command;
 
-/// What to say to somebody who runs this command as they do; `None` if they may. `has_variables`:
-/// some settings come from the environment.
+/// Returns an error message if `command` requires root and the caller is not root. Set
+/// `has_variables` if any settings come from environment variables, which sudo would drop.
 pub(super) fn refusal(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (word, told) = match command {
         _ if is_root => return None,
@@ -46,7 +46,7 @@ mod field {
     }
 
     #[test]
-    fn the_agent_says_that_it_needs_root_and_how_to_write_it_and_has_not_used_up_the_token() {
+    fn non_root_run_explains_sudo_and_keeps_token_unused() {
         let line = "run --server a:9443 --ca-hash sha256:ab --token-file -";
         let sentence = said(line, false, false).unwrap();
         assert!(sentence.contains("| sudo muster-agent run") && sentence.contains("not used"), "{sentence}");
@@ -54,7 +54,7 @@ mod field {
     }
 
     #[test]
-    fn each_command_that_touches_the_machine_asks_for_root_and_no_other() {
+    fn only_commands_that_access_host_require_root() {
         for line in ["run", "run --state-dir /tmp/own", "plan", "install", "preflight", "reset --yes"] {
             let word = line.split(' ').next().unwrap();
             assert!(said(line, false, false).unwrap().contains(&format!("`sudo muster-agent {word} ")), "{line}");

@@ -1,5 +1,5 @@
-//! One setting from several sources: flags, then environment, kernel command line, systemd
-//! credentials, file.
+//! Resolves settings from their sources, in order of precedence: flags, environment, kernel command
+//! line, systemd credentials, settings file.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -15,88 +15,88 @@ use crate::lasting_key::Places;
 use crate::settings::{FactSource, FileSettings, REMEMBERED, Settings, Token, Wanted};
 use crate::url::{ServerUrl, UrlError};
 
-/// With `--once`: how long to look for a server, seconds.
+/// The default for `--give-up-after` with `--once`, in seconds.
 const GIVE_UP_ONCE: u64 = 600;
 
-/// Longest token read from a file or standard input, bytes.
+/// The maximum size of a token read from a file or standard input, in bytes.
 const TOKEN_BYTES_MAX: u64 = 4096;
 
-/// Where `LoadCredential=` without a path looks: the system's credentials, then the credential
-/// stores.
+/// The directories that `LoadCredential=` searches when it has no path: the system credentials,
+/// then the credential stores.
 const CREDENTIAL_STORES: [&str; 5] =
     ["/run/credentials/@system", "/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"];
 
-/// Everything outside the command line that a setting may come from.
+/// All sources of settings other than command-line flags.
 #[derive(Debug, Clone, Default)]
 pub struct Surroundings {
-    /// `MUSTER_AGENT_*`, without the prefix, in lower case.
+    /// The `MUSTER_AGENT_*` variables, keyed by lower-case name without the prefix.
     pub environment: BTreeMap<String, String>,
-    /// `muster.*`.
+    /// The kernel command line, for its `muster.*` parameters.
     pub kernel: KernelArguments,
-    /// systemd's directory for this unit.
+    /// The unit's systemd credentials directory.
     pub credentials: Option<PathBuf>,
-    /// Credentials in the firmware's table, by their short names.
+    /// The credentials from the SMBIOS table, keyed by name without the `muster.` prefix.
     pub firmware: BTreeMap<String, String>,
-    /// Where systemd takes a unit's credentials from.
+    /// The directories from which systemd loads a unit's credentials.
     pub credential_stores: Vec<PathBuf>,
-    /// The file.
+    /// The content of `/etc/muster/agent.toml`.
     pub file: FileSettings,
 }
 
-/// Why the settings are invalid.
+/// An error in the agent's settings.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
-    /// No source names a server.
+    /// No server address is configured.
     #[error(
         "no server is known: give --server https://boot.example:9443, MUSTER_AGENT_SERVER or muster.server= on the kernel command line"
     )]
     NoServer,
-    /// No source gives the CA pin.
+    /// No CA pin is configured.
     #[error(
         "no pin is known: give --ca-hash sha256:…, MUSTER_AGENT_CA_HASH or muster.ca= on the kernel command line; `muster pin` prints it"
     )]
     NoPin,
-    /// An address.
+    /// A server address is invalid.
     #[error(transparent)]
     Url(#[from] UrlError),
-    /// The pin.
+    /// The CA pin is invalid.
     #[error("the CA hash cannot be used: {0}")]
     Pin(#[from] muster_trust::PinError),
-    /// The role.
+    /// The requested role is invalid.
     #[error("\"{0}\" is no role: write auto, worker or control-plane")]
     Role(String),
-    /// The labels.
+    /// A label is not of the form `key=value`.
     #[error("\"{0}\" is no label: write k=v,k=v")]
     Labels(String),
-    /// The value of no-etcd-tunnel.
+    /// The value of `no-etcd-tunnel` is not a boolean.
     #[error("invalid value \"{0}\" for no-etcd-tunnel: use true or false")]
     NoEtcdTunnel(String),
-    /// A token as an argument.
+    /// The token was passed as a command-line argument, which is insecure.
     #[error(
         "a token is not taken as an argument, because everybody on the machine can read arguments: `echo TOKEN | muster-agent run … \
          --token-file -`, or MUSTER_AGENT_TOKEN"
     )]
     TokenArgument,
-    /// A token that cannot be read.
+    /// The token could not be read.
     #[error("cannot read the token from {from}: {why}")]
     Token {
-        /// File or standard input.
+        /// The file path, or "standard input".
         from: String,
-        /// The cause, as a sentence.
+        /// The error message.
         why: String,
     },
-    /// The settings file.
+    /// The settings file is unreadable or invalid.
     #[error("{path}: {why}")]
     File {
-        /// Its path, as it was given.
+        /// The path of the settings file.
         path: String,
-        /// The error, with its line where the text can't be parsed.
+        /// The error message, with the line number for a parse error.
         why: String,
     },
 }
 
 impl SettingsError {
-    /// 2 for wrong usage, 3 for an invalid value.
+    /// Returns the process exit code: 2 for a usage error, 3 for an invalid value.
     pub const fn exit_code(&self) -> u8 {
         match self {
             Self::NoServer | Self::NoPin | Self::TokenArgument => 2,
@@ -112,10 +112,10 @@ impl SettingsError {
 }
 
 impl Surroundings {
-    /// Reads the sources of this process.
+    /// Reads all sources of settings for the current process.
     ///
     /// # Errors
-    /// If the settings file exists and is invalid.
+    /// Returns [`SettingsError::File`] if the settings file exists but is unreadable or invalid.
     pub fn of_process() -> Result<Self, SettingsError> {
         let Environment { settings, credentials, .. } = Environment::of_process();
         Ok(Self {
@@ -128,18 +128,19 @@ impl Surroundings {
         })
     }
 
-    /// Checks every setting that `run` without arguments would read from these sources.
+    /// Validates the settings that `run` would read from these sources if it had no flags.
     ///
     /// # Errors
-    /// [`SettingsError`].
+    /// Returns a [`SettingsError`] for the first missing or invalid setting.
     pub fn check(&self) -> Result<(), SettingsError> {
         let told = ToldArgs::default();
         self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self))?;
         no_etcd_tunnel(&told, self).map(drop)
     }
 
-    /// The first source that has it. Names differ: `ca_hash` in the environment and the file, `ca`
-    /// on the kernel command line, `muster.ca` as a credential.
+    /// Returns a setting from the highest-priority source that defines it. Names differ between
+    /// sources: for example, `ca_hash` in the environment and the file, `ca` on the kernel command
+    /// line, and `muster.ca` as a credential.
     fn pick(&self, flag: Option<String>, environment: &str, short: &str, file: Option<&String>) -> Option<String> {
         flag.or_else(|| self.environment.get(environment).cloned())
             .or_else(|| self.kernel.muster(short).map(str::to_owned))
@@ -154,9 +155,11 @@ impl Surroundings {
         self.credentials.as_ref().and_then(of_systemd).or_else(|| self.firmware.get(short).cloned())
     }
 
-    /// Whether any source names a server, or did so at an earlier start. This runs in
-    /// `ExecCondition=`, where systemd 252 provides no credentials yet. So it is enough that a
-    /// credential store has one.
+    /// Checks whether any source, or the settings saved by an earlier run, provides a server
+    /// address.
+    ///
+    /// This runs in `ExecCondition=`, where systemd 252 does not provide credentials yet, so an
+    /// entry in a credential store also counts.
     pub(super) fn name_a_server(&self, state_dir: &Path) -> bool {
         let file = self.file.server.first();
         self.pick(None, "server", "server", file).is_some()
@@ -202,11 +205,11 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
     Token::new(&zeroize::Zeroizing::new(text::decode(&bytes))).ok_or_else(|| error("it is empty".to_owned()))
 }
 
-/// The arguments of `install` as a settings file and a token. `None` if there were none: the
-/// settings then come from the kernel command line or the firmware.
+/// Converts the flags of `install` into a settings file and a token. Returns `None` if no flags
+/// were given; the settings then come from the kernel command line or the firmware.
 ///
 /// # Errors
-/// [`SettingsError`].
+/// Returns a [`SettingsError`] if a flag is invalid, or the server or pin is missing.
 pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
     let around = Surroundings::default();
     let token = around.token(told)?;
@@ -228,13 +231,13 @@ pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Opt
     Ok(Some((file, token)))
 }
 
-/// The settings of `run` and `plan`.
+/// Resolves the settings for `run` and `plan`.
 ///
 /// # Errors
-/// [`SettingsError`].
+/// Returns a [`SettingsError`] for the first missing or invalid setting.
 pub(super) fn settings(args: &RunArgs, around: &Surroundings) -> Result<Settings, SettingsError> {
     match settings_from(args, around) {
-        // For example after a reboot: no source names a server, but the agent remembers one.
+        // Fall back to the settings saved by an earlier run, for example after a reboot.
         Err(SettingsError::NoServer) if args.place.state_dir.join(REMEMBERED).exists() => {
             let mut file = read_file(&args.place.state_dir.join(REMEMBERED))?;
             // A restriction in the settings file applies even if that file names no server.
@@ -271,10 +274,11 @@ fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, Sett
     })
 }
 
-/// A machine with a disk keeps its keys there. It uses a TPM only if it is told to: otherwise
-/// whoever can boot it from the network would be let in as its node.
+/// Selects where to look for the device key. A machine with a disk uses a TPM only if one is
+/// configured explicitly; otherwise anyone who can network-boot the machine would be approved as
+/// its node.
 fn lasting_key(args: &RunArgs, around: &Surroundings, is_ephemeral: fn(&Path) -> bool) -> Places {
-    // The state directory may not be there yet.
+    // The state directory may not exist yet.
     let is_diskless = args.place.state_dir.ancestors().find(|dir| dir.exists()).is_some_and(is_ephemeral);
     let own = |path: &str| {
         Some(args.place.root.join(path)).filter(|path| is_diskless && args.rehearse_as.is_none() && path.exists())

@@ -11,10 +11,11 @@ use tonic::Status;
 
 use super::upload::Upload;
 
-/// A commit takes a second on a slow disk, and a leader election a few more.
+/// The request timeout. It allows 1 second for a commit on a slow disk, and a few more for a leader
+/// election.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Has a kubelet's key certified by its cluster's CA.
+/// Obtains a kubelet client certificate signed by the cluster's CA.
 #[async_trait]
 pub trait KubeletSigner: fmt::Debug + Send + Sync {
     /// Returns the certificate (DER) for a PKCS#10 request (DER) made in this join attempt.

@@ -1,4 +1,4 @@
-//! Encrypts a snapshot of etcd and sends it to a server, piece by piece.
+//! Encrypts an etcd snapshot and uploads it to a server in chunks.
 
 use std::time::Duration;
 
@@ -11,28 +11,29 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 use zeroize::Zeroizing;
 
-/// Plaintext bytes of a piece. A server takes messages of 256 KiB from an agent.
+/// The plaintext size of a chunk, in bytes. Servers accept messages of up to 256 KiB from agents.
 const PIECE_BYTES: u64 = 192 * 1024;
-/// How long one piece may take.
+/// The timeout for uploading one chunk.
 const PIECE_LIMIT: Duration = Duration::from_secs(60);
 
-/// The connection to a server.
+/// A server connection for snapshot uploads and kubelet certificate requests.
 #[derive(Debug)]
 pub(crate) struct Upload {
     pub(crate) channel: Channel,
 }
 
-/// What is known of a snapshot before it is sent.
+/// The metadata of an etcd snapshot to upload.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Described {
-    /// The size of its plaintext.
+    /// The plaintext size in bytes.
     pub(crate) bytes: u64,
     pub(crate) revision: u64,
     pub(crate) rehearsed: bool,
 }
 
 impl Upload {
-    /// Returns when a voter has stored it. `id` is the snapshot's public key, in hexadecimal.
+    /// Encrypts and uploads an etcd snapshot, and waits until a voter has stored it. `id` is the
+    /// snapshot's hex-encoded public key.
     pub(crate) async fn send(&self, id: &str, it: Described, mut plain: impl AsyncRead + Unpin) -> Result<(), String> {
         let Described { bytes: mut left, revision, rehearsed } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());

@@ -1,20 +1,20 @@
-//! The kernel's command line: `muster.*` parameters and `BOOTIF=`.
+//! Parses the `muster.*` and `BOOTIF=` parameters of the kernel command line.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// Names that people take from the agent's flags and its file.
+/// Parameter aliases that match the names of the agent's flags and settings.
 const OTHER_NAMES: [(&str, &str); 3] =
     [("muster.ca-hash", "muster.ca"), ("muster.ca_hash", "muster.ca"), ("muster.servers", "muster.server")];
 
-/// Parameters of the kernel command line. Later ones win, as in the kernel.
+/// The parameters of the kernel command line. As in the kernel, the last occurrence wins.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct KernelArguments {
     values: BTreeMap<String, String>,
 }
 
-// Written by hand to show only the names: the values may include `muster.token`.
+// Implemented manually to print only the names, because the values may include `muster.token`.
 impl std::fmt::Debug for KernelArguments {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_set().entries(self.values.keys()).finish()
@@ -22,12 +22,12 @@ impl std::fmt::Debug for KernelArguments {
 }
 
 impl KernelArguments {
-    /// Reads `cmdline` under `proc`; without it there are none.
+    /// Reads the `cmdline` file under `proc`. Returns no parameters if it cannot be read.
     pub fn read(proc: &Path) -> Self {
         Self::parse(&muster_common::text::read(&fs::read(proc.join("cmdline")).unwrap_or_default()))
     }
 
-    /// Takes a command line apart; double quotes may hold blanks.
+    /// Parses a kernel command line. Double-quoted values may contain spaces.
     pub fn parse(line: &str) -> Self {
         let mut values = BTreeMap::new();
         for word in words(line) {
@@ -39,20 +39,20 @@ impl KernelArguments {
         Self { values }
     }
 
-    /// The value of `muster.<name>`, unless empty.
+    /// Returns the value of `muster.<name>`, or `None` if it is unset or empty.
     pub fn muster(&self, name: &str) -> Option<&str> {
         self.values.get(&format!("muster.{name}")).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// The MAC that the machine booted from. PXELINUX and iPXE write `01-aa-bb-cc-dd-ee-ff`, with
-    /// the hardware type first.
+    /// Returns the MAC address of the boot interface from `BOOTIF`. PXELINUX and iPXE write it as
+    /// `01-aa-bb-cc-dd-ee-ff`, with the hardware type first.
     pub fn boot_mac(&self) -> Option<String> {
         let text = self.values.get("BOOTIF")?;
         let octets = hex::decode(text.replace(['-', ':'], "")).ok()?;
         let own = match octets.as_slice() {
             own if own.len() == 6 => own,
             [_, own @ ..] if own.len() == 6 => own,
-            // Some firmware gives DHCP's whole field of 16 bytes.
+            // Some firmware passes the whole 16-byte DHCP hardware address field.
             [1, own @ .., 0, 0, 0, 0, 0, 0, 0, 0, 0, 0] if own.len() == 6 => own,
             _ => return None,
         };
@@ -87,7 +87,7 @@ mod field {
     use super::*;
 
     #[test]
-    fn the_forms_of_all_boot_loaders_are_read() {
+    fn bootif_formats_of_all_boot_loaders_are_parsed() {
         let mac = |text: &str| KernelArguments::parse(&format!("BOOTIF={text}")).boot_mac();
         for text in ["01:52:54:00:AB:cd:00", "525400abcd00", &format!("01-52-54-00-ab-cd-00{}", "-00".repeat(10))] {
             assert_eq!(mac(text).as_deref(), Some("52:54:00:ab:cd:00"), "{text}");
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_of_muster_are_found_among_the_others() {
+    fn muster_parameters_are_extracted_from_command_line() {
         let kernel = KernelArguments::parse(
             "BOOT_IMAGE=/vmlinuz quiet muster.server=10.0.0.5:9443,10.0.0.6:9443 muster.ca=sha256:3f1c \
              muster.labels=\"rack=r1,note=a b\" muster.role= BOOTIF=01-AA-bb-cc-dd-ee-0f muster.node=a muster.node=b\n",
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_boot_mac_that_is_none_is_left_out() {
+    fn invalid_boot_mac_is_ignored() {
         for text in [
             "",
             "BOOTIF=",
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn values_do_not_print() {
+    fn debug_output_omits_values() {
         assert!(!format!("{:?}", KernelArguments::parse("muster.token=hunter2")).contains("hunter2"));
     }
 }

@@ -1,4 +1,4 @@
-//! IP addresses, without a netlink crate.
+//! Reads the machine's IP addresses from procfs, which avoids a netlink dependency.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,10 +9,11 @@ use muster_cluster::facts::LIST_MAX;
 
 use super::ports::is_virtual;
 
-/// `IFA_F_TEMPORARY`, `IFA_F_DADFAILED` and `IFA_F_DEPRECATED`: addresses that will be gone.
+/// The flags of unstable addresses: `IFA_F_TEMPORARY`, `IFA_F_DADFAILED` and `IFA_F_DEPRECATED`.
 const PASSING: u32 = 0x01 | 0x08 | 0x20;
 
-/// Global addresses of the machine, those of the default routes first.
+/// Returns the machine's global IP addresses, starting with the source addresses of the default
+/// routes.
 pub(super) fn addresses(proc: &Path) -> Vec<String> {
     let trie = fs::read_to_string(proc.join("net/fib_trie")).unwrap_or_default();
     let table = fs::read_to_string(proc.join("net/if_inet6")).unwrap_or_default();
@@ -26,8 +27,8 @@ pub(super) fn addresses(proc: &Path) -> Vec<String> {
     found.into_iter().take(LIST_MAX).map(|address| address.to_string()).collect()
 }
 
-/// The source address that the kernel would choose. Connecting a UDP socket sends nothing, and the
-/// destination is from the documentation range.
+/// Returns the source address of the default IPv4 route. Connecting a UDP socket sends no packets,
+/// and the destination is in the documentation range.
 fn source_v4() -> Option<IpAddr> {
     source_towards(Ipv4Addr::new(203, 0, 113, 1).into())
 }
@@ -36,19 +37,20 @@ fn source_v6() -> Option<IpAddr> {
     source_towards(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1).into())
 }
 
-/// `source`, or a lasting address of its interface. With privacy extensions the kernel sends from
-/// an address that changes each day, and a control plane would put that into its certificates.
+/// Returns `source` if it is stable, or else a stable address of the same interface. With IPv6
+/// privacy extensions the source address changes daily, so it must not end up in control plane
+/// certificates.
 fn lasting(source: IpAddr, table: &str) -> IpAddr {
     let IpAddr::V6(own) = source else { return source };
     let digits = format!("{:032x}", own.to_bits());
     let interface =
         table.lines().find(|line| line.starts_with(&digits)).and_then(|line| line.split_whitespace().last());
     let beside = local_v6(table).filter(|(_, name)| Some(*name) == interface).map(|(address, _)| address);
-    // Itself, or else the one with the longest common prefix.
+    // Selects `source` itself if present, or else the address with the longest common prefix.
     beside.min_by_key(|address| address.to_bits() ^ own.to_bits()).map_or(source, IpAddr::from)
 }
 
-/// The address from which this machine would send to `to`.
+/// Returns the source address that the kernel would use to reach `to`.
 pub(crate) fn source_towards(to: IpAddr) -> Option<IpAddr> {
     let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0)).ok()?;
@@ -56,8 +58,8 @@ pub(crate) fn source_towards(to: IpAddr) -> Option<IpAddr> {
     socket.local_addr().ok().map(|address| address.ip())
 }
 
-/// Local addresses of the kernel's routing trie: a line with an address, followed by
-/// `/32 host LOCAL`.
+/// Extracts the local IPv4 addresses from `fib_trie`, where each is followed by a `/32 host LOCAL`
+/// line.
 fn local_v4(trie: &str) -> impl Iterator<Item = Ipv4Addr> {
     let lines: Vec<&str> = trie.lines().map(str::trim).collect();
     let local: BTreeSet<Ipv4Addr> = lines
@@ -68,7 +70,8 @@ fn local_v4(trie: &str) -> impl Iterator<Item = Ipv4Addr> {
     local.into_iter()
 }
 
-/// Lines of `if_inet6`: 32 digits, index, prefix length, scope (00 is global), flags, interface.
+/// Extracts the stable global IPv6 addresses and their interfaces from `if_inet6`. Its columns are:
+/// 32 hex digits, index, prefix length, scope (00 is global), flags, interface.
 fn local_v6(table: &str) -> impl Iterator<Item = (Ipv6Addr, &str)> {
     table.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
@@ -92,7 +95,7 @@ mod field {
     use super::*;
 
     #[test]
-    fn a_temporary_or_deprecated_address_gives_way_to_a_lasting_one_of_its_network() {
+    fn stable_ipv6_address_replaces_temporary_or_deprecated_one() {
         let table = "fd000000000000000000000000000011 02 40 00 80 eth0\n20010db8000000000000000000000011 02 40 00 00 eth0\n\
                      20010db80000000000000000000000aa 02 40 00 01 eth0\n20010db80000000000000000000000ab 02 40 00 20 eth0\n\
                      20010db80000000000000000000000ac 03 40 00 01 eth1\n";
@@ -107,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn local_addresses_are_read_from_the_kernels_tables() {
+    fn local_addresses_are_parsed_from_procfs() {
         let trie = "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 192.0.2.11\n        /32 host LOCAL\n     |-- 192.0.2.0\n        /24 link UNICAST\n     \
                     |-- 127.0.0.1\n        /32 host LOCAL\n";
         assert_eq!(local_v4(trie).collect::<Vec<_>>(), [Ipv4Addr::LOCALHOST, Ipv4Addr::new(192, 0, 2, 11)]);
@@ -117,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn only_global_addresses_are_told() {
+    fn only_global_addresses_are_reported() {
         for (text, global) in [
             ("127.0.0.1", false),
             ("169.254.1.1", false),

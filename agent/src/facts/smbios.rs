@@ -1,5 +1,5 @@
-//! SMBIOS as Linux shows it, and the device tree of boards without SMBIOS: one small file per
-//! field. Makers leave placeholders; those are dropped, and reported.
+//! Reads hardware identifiers from SMBIOS in sysfs, or from the device tree on boards without
+//! SMBIOS. Vendor placeholder values are ignored and listed separately.
 
 use std::fs;
 use std::path::Path;
@@ -8,10 +8,11 @@ use muster_cluster::facts::is_placeholder;
 
 use crate::facts::{Dropped, Facts};
 
-/// Longest value kept, bytes; real ones are tens.
+/// The maximum length of a value, in bytes. Real values are a few dozen bytes long.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// The facts that the firmware has, from the files under `dmi`, or else under `device_tree`.
+/// Reads the hardware identifiers from the files under `dmi`, falling back to `device_tree` for
+/// each field.
 pub(super) fn read(dmi: &Path, device_tree: &Path) -> Facts {
     let mut dropped = Vec::new();
     let mut field = |file: &str, properties: &[&str], name: &str| -> String {
@@ -49,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn real_values_are_kept_and_placeholders_are_dropped_and_reported() {
+    fn placeholders_are_dropped_and_real_values_kept() {
         let dir = tempfile::tempdir().unwrap();
         for (file, value) in [
             ("product_uuid", "4C4C4544-0042-3510-8054-B7C04F4A5331\n"),
@@ -71,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn known_placeholders_say_nothing() {
+    fn known_vendor_placeholders_are_detected() {
         for value in [
             "",
             "None",

@@ -1,4 +1,5 @@
-//! Files of the real machine, beyond reading and replacing them. Paths are those of this process.
+//! File system helpers for the real machine. Paths are relative to this process's root, not the
+//! machine's.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
@@ -11,15 +12,16 @@ use rustix::fs::{StatVfsMountFlags, statvfs};
 
 use super::{Entry, EntryKind, Tail, Volume};
 
-/// A file above this size gets a hard link in place of a copy, where that is possible. kubeadm
-/// overwrites no such file.
+/// The size in bytes above which a file is hard-linked instead of copied, if possible. kubeadm
+/// never overwrites files this large.
 const LINK_ABOVE: u64 = 1024 * 1024;
 
-/// Bytes that are read from the end of a log.
+/// The number of bytes read from the end of a log file.
 const TAIL_BYTES: u64 = 64 * 1024;
 
-/// Fails if the way from `root` to `path` has an absolute link. This process would follow it to the
-/// host's files, and kubeadm, which runs inside `root`, to the machine's.
+/// Fails if any component between `root` and `path` is an absolute symlink. This process would
+/// resolve it against the host's root, whereas kubeadm, which runs in a chroot, would resolve it
+/// against `root`.
 pub(super) fn refuse_absolute_links(root: &Path, path: &Path) -> io::Result<()> {
     let mut below_root = path.ancestors().take_while(|part| *part != root);
     let Some(link) = below_root.find(|part| fs::read_link(part).is_ok_and(|to| to.is_absolute())) else {
@@ -38,7 +40,7 @@ pub(super) fn entries(dir: &Path) -> io::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     for entry in listed {
         let entry = entry?;
-        // It may be gone by now.
+        // The entry may have been deleted in the meantime.
         let Ok(meta) = entry.metadata() else { continue };
         let kind = match meta.file_type() {
             kind if kind.is_dir() && meta.dev() != device => EntryKind::MountPoint,
@@ -70,7 +72,7 @@ pub(super) fn copy(from: &Path, to: &Path, kind: EntryKind) -> io::Result<()> {
         file.sync_all()?;
     }
     fs::rename(&new, to)?;
-    // A rename between two links to one file leaves both.
+    // `rename` is a no-op if both paths are hard links to the same file.
     files::remove(&new)?;
     files::sync_directory(files::folder_of(to))
 }
@@ -96,13 +98,13 @@ pub(super) fn tail(path: &Path) -> io::Result<Tail> {
     let start = file.seek(SeekFrom::Start(meta.len().saturating_sub(TAIL_BYTES)))?;
     let mut bytes = Vec::new();
     file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
-    // Half a line could hold half a secret, which the scrubber would not find.
+    // Skip the partial first line: it could contain part of a secret, which redaction would miss.
     let lines = String::from_utf8_lossy(&bytes).lines().skip(usize::from(start > 0)).map(str::to_owned).collect();
     let written_ms = meta.mtime().saturating_mul(1000).saturating_add(meta.mtime_nsec() / 1_000_000);
     Ok(Tail { lines, written_ms: u64::try_from(written_ms).unwrap_or_default() })
 }
 
-/// The file system on which `path` lies, or would be made.
+/// Returns the status of the file system that contains `path`, or would contain it if it existed.
 pub(crate) fn volume(path: &Path) -> Volume {
     let Some(found) = path.ancestors().find_map(|path| statvfs(path).ok()) else { return Volume::default() };
     Volume {

@@ -1,4 +1,4 @@
-//! The machine that the agent runs on, its root perhaps mounted elsewhere.
+//! The `Host` implementation for the real machine, whose root may be mounted at any path.
 
 use std::fs;
 use std::io;
@@ -23,7 +23,8 @@ use crate::host::{
 use crate::report::{EtcdMembers, Failure};
 use muster_common::files;
 
-/// Searched for programs after the agent's PATH, because systemd's PATH may lack some of them.
+/// Directories searched for executables after the agent's PATH, because systemd's PATH may lack
+/// some of them.
 const USUAL_DIRS: &[&str] = &[
     "/usr/local/sbin",
     "/usr/local/bin",
@@ -36,15 +37,16 @@ const USUAL_DIRS: &[&str] = &[
     "/snap/bin",
 ];
 
-/// How long after a child's death by a signal the agent may still receive the same signal.
+/// The maximum delay between a child being killed by a signal and the agent receiving the same
+/// signal.
 const SIGNAL_DELAY: Duration = Duration::from_millis(500);
 
-/// The real machine.
+/// The real machine that the agent runs on.
 #[derive(Debug, Clone)]
 pub struct Machine {
     root: PathBuf,
     dirs: Vec<PathBuf>,
-    /// Marks the programs that this agent started, in their environment.
+    /// The value of the environment variable that marks this agent's child processes.
     tag: String,
     proxy: Option<Proxy>,
     /// Cancelled when the agent is asked to stop.
@@ -54,8 +56,8 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// The machine whose root file system lies at `root`. `search` is a PATH; `tag` tells this
-    /// agent's programs from those of any other agent.
+    /// Creates a handle to the machine whose root file system is mounted at `root`. `search` is a
+    /// PATH value. `tag` distinguishes this agent's child processes from those of other agents.
     pub fn new(root: PathBuf, search: &str, tag: String) -> Self {
         let named = search.split(':').filter(|dir| dir.starts_with('/'));
         let dirs = named.chain(USUAL_DIRS.iter().copied()).map(PathBuf::from).collect();
@@ -68,8 +70,9 @@ impl Machine {
         Self { shutdown, ..self }
     }
 
-    /// Returns whether the agent's stop may have caused this exit. apt turns a signal into an exit
-    /// code, and kubeadm fails when a shutdown stops the kubelet, so any failure of theirs counts.
+    /// Returns whether the agent's shutdown may have caused this exit. apt turns a signal into an
+    /// exit code, and kubeadm fails when a shutdown stops the kubelet, so any failure of these
+    /// commands counts.
     async fn is_interrupted(&self, exit: &Exit, is_critical: bool) -> bool {
         match exit {
             Exit::Code(None) => timeout(SIGNAL_DELAY, self.shutdown.cancelled()).await.is_ok(),
@@ -78,18 +81,18 @@ impl Machine {
         }
     }
 
-    /// The same, with the proxy of this process' environment.
+    /// Sets the proxy that child processes inherit from this process's environment.
     #[must_use]
     pub fn with_proxy(self, proxy: Option<Proxy>) -> Self {
         Self { proxy, ..self }
     }
 
-    /// Where a path of the machine lies for this process.
+    /// Resolves a path on the machine to a path for this process.
     fn at(&self, path: &str) -> PathBuf {
         self.root.join(path.trim_start_matches('/'))
     }
 
-    /// As [`Self::at`], for a file that is to be written. Its parents are made.
+    /// Resolves `path` like [`Self::at`] for writing, and creates its parent directories.
     fn place(&self, path: &str) -> io::Result<PathBuf> {
         let path = self.at(path);
         if let Some(dir) = path.parent() {
@@ -107,9 +110,9 @@ impl Machine {
         self.root != Path::new("/")
     }
 
-    /// The program's path on the machine.
+    /// Returns the path of an executable on the machine.
     fn find(&self, program: &str) -> Option<PathBuf> {
-        // The kubelet of a snap is another service than the one that kubeadm starts.
+        // A snap's kubelet is a different service from the one that kubeadm starts.
         let is_usable = |dir: &&PathBuf| !dir.ends_with("snap/bin") || !matches!(program, "kubeadm" | "kubelet");
         self.dirs.iter().filter(is_usable).map(|dir| dir.join(program)).find(|path| {
             let here = self.root.join(path.strip_prefix("/").unwrap_or(path));
@@ -117,7 +120,8 @@ impl Machine {
         })
     }
 
-    /// The program and arguments that run it on the machine's own root.
+    /// Returns the executable and arguments for `call`, wrapped in `chroot` if the machine's root
+    /// is not `/`.
     fn command(&self, call: &Call) -> io::Result<(PathBuf, Vec<String>)> {
         let path = self.find(call.program).ok_or_else(|| {
             io::Error::new(io::ErrorKind::NotFound, format!("there is no {} on this machine", call.program))
@@ -161,7 +165,7 @@ impl Host for Machine {
     }
 
     async fn answers(&self, path: &str) -> bool {
-        // This does not wait for a program that hangs: a full queue is an error.
+        // This does not block on a hung listener: a full backlog is an error.
         UnixStream::connect(self.at(path)).await.is_ok()
     }
 
@@ -283,7 +287,7 @@ impl Host for Machine {
     }
 
     fn stamp(&self, path: &str) -> u64 {
-        // Packages set the time of modification to that of their build, so the inode's counts.
+        // Use ctime, because package managers set mtime to the build time.
         let file = fs::metadata(self.at(path)).ok();
         stamp_of(&file.map(|file| (file.ino(), file.size(), file.ctime(), file.ctime_nsec())))
     }
@@ -308,7 +312,8 @@ impl Host for Machine {
     }
 
     fn is_locked(&self, path: &str) -> bool {
-        // Only a write lock conflicts with this. Anybody who can read the file can read-lock it.
+        // Only a write lock conflicts with this probe. Read locks are ignored, because any reader
+        // of the file can take one.
         let wanted = rustix::process::FlockType::ReadLock.into();
         fs::File::open(self.at(path))
             .is_ok_and(|file| matches!(rustix::process::fcntl_getlk(file, &wanted), Ok(Some(_))))
@@ -352,13 +357,13 @@ impl Host for Machine {
 
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         let (path, arguments) = self.command(&call)?;
-        // kubeadm looks for the kubelet and its tools in PATH. That of a service lacks /opt/bin,
+        // kubeadm finds the kubelet and other tools through PATH. A service's PATH lacks /opt/bin,
         // and that of `su` lacks /usr/sbin.
         let search = std::env::join_paths(&self.dirs).map_err(io::Error::other)?;
         let (critical, stop) = (call.is_critical().then(|| self.critical.token()), call.stop.clone());
         let mut output = process::run(&path, &arguments, (&self.tag, &search), call, on_line).await?;
         if self.is_interrupted(&output.exit, critical.is_some()).await {
-            // The whole job ends here, so that it neither cleans up nor reports a failure.
+            // Cancel the whole job, so that it neither cleans up nor reports a failure.
             stop.cancel();
             output.exit = Exit::Stopped;
         }

@@ -1,4 +1,4 @@
-//! Runs each program in its own process group, so that none outlives its time limit, its call or
+//! Runs each command in its own process group, so that no child outlives its timeout, its job or
 //! the agent.
 
 use std::ffi::OsStr;
@@ -22,8 +22,8 @@ pub(super) const TAG: &str = "MUSTER_AGENT_CALL";
 /// The time between SIGTERM and SIGKILL. kubeadm and kubectl hold no state that needs more.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The capacity of the queue from the readers to the caller. A program that prints faster blocks on
-/// its pipe.
+/// The capacity of the output queue, in lines. When it is full, the child process blocks on its
+/// pipe.
 const LINES_WAITING: usize = 64;
 
 struct OutputLine {
@@ -31,7 +31,7 @@ struct OutputLine {
     text: String,
 }
 
-/// Runs `path` to its end, with `search` as its PATH.
+/// Runs the executable at `path` to completion, with `search` as its PATH.
 pub(super) async fn run(
     path: &Path,
     arguments: &[String],
@@ -82,8 +82,8 @@ pub(super) async fn run(
                 Some(line) => keep(&mut output, line, on_line),
                 None => printing = false,
             },
-            // Do not wait for the pipes to close: a daemon that the program started may hold them
-            // open for ever. The program's own output is already in them.
+            // Do not wait for the pipes to close: a daemon started by the child may keep them open
+            // forever. The child's own output is already buffered.
             status = child.wait() => break Exit::Code(status?.code()),
         }
     };
@@ -105,9 +105,9 @@ fn keep(output: &mut Output, line: OutputLine, on_line: OnLine<'_>) {
     output.lines.push(line.text);
 }
 
-/// Takes the lines that were printed before the program ended.
+/// Collects the output that is still buffered after the process has exited.
 async fn drain(received: &mut mpsc::Receiver<OutputLine>, output: &mut Output, on_line: OnLine<'_>) {
-    // The time is limited, because such a daemon may keep printing.
+    // Bound the wait, because a daemon started by the child may keep writing.
     let until = Instant::now() + Duration::from_secs(1);
     while let Ok(Some(line)) = tokio::time::timeout_at(until, received.recv()).await {
         keep(output, line, on_line);
@@ -131,7 +131,7 @@ async fn read_lines(stream: impl AsyncRead + Unpin, from_stdout: bool, lines: mp
     }
 }
 
-/// Ends a program and its process group: SIGTERM, a grace period, then SIGKILL.
+/// Terminates a process group: SIGTERM, a grace period, then SIGKILL.
 async fn end_group(group: Option<Pid>, child: &mut Child) {
     let Some(group) = group else { return };
     // An error means that the group is gone.
@@ -148,10 +148,11 @@ async fn end_group(group: Option<Pid>, child: &mut Child) {
     drop(child.wait().await);
 }
 
-/// Ends every process named in `names` that carries `tag`. A call of an earlier run can't be
-/// adopted: nobody reads its output, so it would die at its next line. A probe finds out afterwards
-/// how far it got. Other tagged processes are daemons that kubeadm started (the kubelet, on a
-/// machine without systemd) and are left alone.
+/// Terminates every process that has one of `names` and carries `tag`.
+///
+/// A child of an earlier agent run cannot be adopted: its output pipe is closed, so it would die on
+/// its next write. A later probe determines how far it got. Tagged processes with other names are
+/// daemons that kubeadm started (the kubelet, on a machine without systemd) and keep running.
 pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
     let wanted = format!("{TAG}={tag}");
     let asked = Instant::now();
@@ -176,10 +177,10 @@ pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
     }
 }
 
-/// Processes with one of these names and this variable.
+/// Lists the processes that have one of `names` and the environment entry `wanted`.
 pub(super) fn tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
     let mut found = named(names);
-    // Unreadable for other users' programs.
+    // The environment of other users' processes is unreadable.
     found.retain(|pid| {
         fs::read(format!("/proc/{}/environ", pid.as_raw_nonzero()))
             .is_ok_and(|environ| environ.split(|byte| *byte == 0).any(|pair| pair == wanted.as_bytes()))
@@ -187,19 +188,20 @@ pub(super) fn tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
     found
 }
 
-/// Returns whether root runs a process of this name in the host's PID namespace. Any user and any
-/// Pod can give a process any name, so theirs must not hold up the agent's work.
+/// Returns whether a process with this name is running as root in the host's PID namespace. Other
+/// processes are ignored, because any user or Pod could otherwise block the agent by choosing that
+/// name.
 pub(super) fn is_running_on_host(name: &str) -> bool {
     named(&[name]).into_iter().any(|pid| {
         let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();
         let values = |key| status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
-        // The real user, because anybody can run a setuid program through a link of any name.
-        // NSpid has one id for each nested PID namespace.
+        // Check the real UID, because any user can run a setuid binary through a link with any
+        // name. NSpid has one ID for each nested PID namespace.
         values("Uid:").split_whitespace().next() == Some("0") && values("NSpid:").split_whitespace().count() <= 1
     })
 }
 
-/// Processes with one of these names that have not ended.
+/// Lists the live processes that have one of `names`.
 pub(super) fn named(names: &[&str]) -> Vec<Pid> {
     let Ok(entries) = fs::read_dir("/proc") else {
         return Vec::new();

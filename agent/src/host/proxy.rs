@@ -1,20 +1,22 @@
-//! Which requests of a Go program go through an HTTP proxy (golang.org/x/net/http/httpproxy).
+//! Predicts which requests of a Go binary use an HTTP proxy, following
+//! golang.org/x/net/http/httpproxy.
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-/// The proxy for HTTPS that an environment names.
+/// The HTTPS proxy settings from an environment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proxy {
-    /// `HOST:PORT`, without user and password.
+    /// The proxy's `HOST:PORT`, without credentials.
     pub address: String,
-    /// `NO_PROXY`.
+    /// The value of `NO_PROXY`.
     pub exceptions: String,
 }
 
 impl Proxy {
-    /// `variable` gives the value of a variable. `None` if no proxy is set.
+    /// Reads the proxy settings, using `variable` to look up environment variables. Returns `None`
+    /// if no HTTPS proxy is set.
     pub fn of(variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let either =
             |name: &str| [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|text| !text.is_empty());
@@ -23,8 +25,8 @@ impl Proxy {
         Some(Self { address, exceptions: either("NO_PROXY").unwrap_or_default() })
     }
 
-    /// Whether a request to this name or address goes through it. Go does not look names up for
-    /// this, and knows no `*` inside of an address.
+    /// Checks whether a request to `host` and `port` would use the proxy. Like Go, this does not
+    /// resolve names and does not support `*` inside an IP address.
     pub fn takes(&self, host: &str, port: u16) -> bool {
         let address = host.parse::<IpAddr>().ok();
         let with_port = format!(":{port}");
@@ -50,7 +52,7 @@ mod field {
     use super::*;
 
     #[test]
-    fn no_proxy_is_read_as_go_reads_it() {
+    fn no_proxy_matching_follows_go_semantics() {
         for (exceptions, host, is_taken) in [
             ("", "127.0.0.1", false),
             ("*", "k8s.prod", false),

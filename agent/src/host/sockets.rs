@@ -1,4 +1,4 @@
-//! Who listens on the real machine, and the calls to its container runtime.
+//! Finds listening TCP sockets on the real machine, and makes CRI calls to its container runtime.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,15 +16,16 @@ use super::ImageState;
 
 /// The first call that a kubelet makes (k8s.io/cri-api, `api.proto`).
 const CRI_VERSION: &str = "/runtime.v1.RuntimeService/Version";
-/// A runtime answers these in milliseconds.
+/// The timeout for cheap CRI calls, which normally take milliseconds.
 const CRI_LIMIT: Duration = Duration::from_secs(2);
-/// The same for a look at an image, on a machine that is busy.
+/// The timeout for image status and removal calls, which can be slow on a busy machine.
 const STATUS_LIMIT: Duration = Duration::from_secs(30);
-/// An image of Kubernetes has at most 100 MB, and a whole fleet may pull it at once.
+/// The timeout for an image pull. Kubernetes images are at most 100 MB, but a whole fleet may pull
+/// at once.
 const PULL_LIMIT: Duration = Duration::from_secs(15 * 60);
 
-/// The inode of a socket that listens on this TCP port. It reads the kernel's table instead of
-/// trying to bind: a trial bind could take the port from an API server that is just starting.
+/// Returns the inode of the socket that listens on this TCP port. Reads procfs instead of trying to
+/// bind, which could take the port from an API server that is starting.
 pub(super) fn listening(port: u16) -> Option<String> {
     let in_table = |table| {
         // The fields are number, local address, remote address, state (0A: listening), five
@@ -38,7 +39,8 @@ pub(super) fn listening(port: u16) -> Option<String> {
     ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().find_map(in_table)
 }
 
-/// The name of a process that listens on this TCP port, and its systemd service if it has one.
+/// Returns the name of the process that listens on this TCP port, and its systemd service if it has
+/// one.
 pub(super) fn listener(port: u16) -> Option<String> {
     let socket = format!("socket:[{}]", listening(port)?);
     let has_it = |process: &Path| {
@@ -54,20 +56,21 @@ pub(super) fn listener(port: u16) -> Option<String> {
     Some(format!("{}{}", name.trim_end(), service.map(|service| format!(" of {service}")).unwrap_or_default()))
 }
 
-/// Whether the gRPC server at this socket says that it does not have version 1 of the CRI.
+/// Checks whether the gRPC server at this socket reports CRI v1 as unimplemented.
 pub(super) async fn lacks_cri(socket: &Path) -> bool {
     let answer = ask::<()>(socket, CRI_VERSION, AboutImage::default(), CRI_LIMIT).await;
     answer.is_err_and(|status| status.code() == Code::Unimplemented)
 }
 
-/// `ImageSpec` of the CRI, with its name alone.
+/// The CRI's `ImageSpec`, reduced to the image name.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Image {
     #[prost(string, tag = "1")]
     name: String,
 }
 
-/// `ImageStatusRequest`, `PullImageRequest` and `RemoveImageRequest`. Without an image it is the empty message.
+/// A message that serves as `ImageStatusRequest`, `PullImageRequest` and `RemoveImageRequest`.
+/// Without an image, it encodes as the empty message.
 #[derive(Clone, PartialEq, prost::Message)]
 struct AboutImage {
     #[prost(message, tag = "1")]
@@ -77,7 +80,8 @@ struct AboutImage {
     verbose: bool,
 }
 
-/// The first field of an answer. `ImageStatusResponse` has none if the image is not there.
+/// A generic response to an image request. In `ImageStatusResponse`, the first field is unset if
+/// the image is absent.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Answer {
     #[prost(bytes = "vec", optional, tag = "1")]
@@ -87,7 +91,7 @@ struct Answer {
     info: BTreeMap<String, String>,
 }
 
-/// `ListImagesResponse`, as far as it is read.
+/// The fields of `ListImagesResponse` that the agent uses.
 #[derive(prost::Message)]
 struct Listed {
     #[prost(message, repeated, tag = "1")]
@@ -100,7 +104,7 @@ struct Tags {
     repo_tags: Vec<String>,
 }
 
-/// `ImageFsInfoResponse`, as far as it is read.
+/// The fields of `ImageFsInfoResponse` that the agent uses.
 #[derive(prost::Message)]
 struct ImageFilesystems {
     #[prost(message, repeated, tag = "1")]

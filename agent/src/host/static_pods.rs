@@ -1,5 +1,5 @@
-//! The processes of kubeadm's static Pods, found in /proc. This needs neither the cluster's API nor
-//! crictl, and is the same for every container runtime.
+//! Finds the processes of kubeadm's static Pods in /proc. This needs neither the Kubernetes API nor
+//! crictl, and works with every container runtime.
 
 use std::fs;
 use std::io;
@@ -9,18 +9,20 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::PodProcess;
 
-/// The kernel keeps so many bytes of a program's name.
+/// The length in bytes to which the kernel truncates process names.
 const NAME_BYTES: usize = 15;
 /// One tick in /proc, in milliseconds (`USER_HZ` is 100).
 const TICK_MS: u64 = 10;
 
-/// A Pod of a user may run a program of the same name, such as a second scheduler or the control
-/// plane of a hosted cluster. kubeadm's are in the machine's network, and use its files.
+/// Lists the static Pod processes that run one of `programs`.
+///
+/// A user's Pod may run a binary of the same name, such as a second scheduler or a hosted control
+/// plane. kubeadm's Pods are recognised by using the host network and files in `/etc/kubernetes`.
 pub(super) fn find(programs: &[&'static str]) -> Vec<PodProcess> {
     let own_network = fs::read_link("/proc/self/ns/net").ok();
     let one = |pid: i32| {
         let name = fs::read_to_string(format!("/proc/{pid}/comm")).ok()?;
-        // Images of etcd have the program under longer names too, such as `etcd-3.5.26`.
+        // etcd images also ship the binary under versioned names, such as `etcd-3.5.26`.
         let name = if name.starts_with("etcd-") { "etcd" } else { name.trim_end() };
         let program = *programs.iter().find(|it| it.get(..NAME_BYTES).unwrap_or(it) == name)?;
         let arguments = String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/cmdline")).ok()?).into_owned();
@@ -33,7 +35,8 @@ pub(super) fn find(programs: &[&'static str]) -> Vec<PodProcess> {
     entries.filter_map(|entry| one(entry.file_name().to_str()?.parse().ok()?)).collect()
 }
 
-/// See proc_pid_stat(5): field 22 is the start in ticks since the boot.
+/// Returns the start time of a process in milliseconds since the Unix epoch. Field 22 of
+/// proc_pid_stat(5) is the start time in ticks since boot.
 fn started_ms(pid: i32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let ticks: u64 = stat.rsplit_once(')')?.1.split_whitespace().nth(19)?.parse().ok()?;

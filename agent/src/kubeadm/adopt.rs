@@ -1,4 +1,4 @@
-//! The step `adopt`, for a control plane that somebody has restored by hand. It changes nothing.
+//! The `adopt` step, which verifies a manually restored control plane without modifying it.
 
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
@@ -10,12 +10,13 @@ use crate::executor::{Feed, Job};
 use crate::preflight::Standing;
 use crate::report::{Ended, Failure, Seen};
 
-/// What `kubeadm init` leaves on a control plane.
+/// Files that `kubeadm init` creates on every control-plane node.
 const NEEDED: [&str; 3] =
     ["/etc/kubernetes/admin.conf", "/etc/kubernetes/kubelet.conf", "/etc/kubernetes/manifests/kube-apiserver.yaml"];
 
 impl Kubeadm {
-    /// Checks that a control plane is here, and that it has the CA that the payload names.
+    /// Checks that this machine runs a control plane with the CA from the job's payload, and that
+    /// its etcd has no alarm.
     pub(super) async fn adopt(&self, job: &Job, feed: &Feed) -> Ended {
         let refuse = |why: String| Ended::Failed(Failure::untouched(Cause::InvalidConfiguration, why));
         if let Some(path) = NEEDED.iter().find(|path| !self.host.exists(path)) {
@@ -34,8 +35,8 @@ impl Kubeadm {
         Ended::Succeeded(Seen::default())
     }
 
-    /// Describes an alarm of the local etcd, or why it could not be asked. A snapshot keeps the
-    /// alarms, and a member that has one serves reads and refuses writes.
+    /// Returns an error message if the local etcd has an alarm or cannot be queried. Alarms survive
+    /// an etcd snapshot restore, and a member with an alarm rejects writes.
     async fn etcd_alarm(&self) -> Option<String> {
         if !self.host.exists(&ETCD.manifest()) {
             return None;

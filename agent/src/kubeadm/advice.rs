@@ -1,14 +1,14 @@
-//! What to do about a failure. The words of kubeadm and of the logs are looked at first; each cause
-//! has an advice for when they say nothing known.
+//! Remediation hints for failures. A hint is chosen by matching kubeadm's output and the logs
+//! against known patterns. If none matches, the default hint for the [`Cause`] is used.
 
 use super::Cause;
 use crate::report::{MESSAGE_BYTES_MAX, clip};
 
-/// Words that must all be in a failure, and what helps. The first row that fits is used, so causes
-/// come before their effects.
+/// Pairs of substrings that must all occur in a failure message, and the hint to show. The first
+/// match wins, so root causes are listed before their symptoms.
 #[rustfmt::skip]
 const BY_WORDS: &[(&[&str], &str)] = &[
-    // The machine.
+    // Host problems.
     (&["inotify", "too many open files"], "raise fs.inotify.max_user_instances in /etc/sysctl.d"),
     (&["inotify", "no space left"], "raise fs.inotify.max_user_watches in /etc/sysctl.d"),
     (&["no space left on device"], "free space or inodes on that disk (`df -h`, `df -i`)"),
@@ -42,7 +42,7 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["node IP", "not found"], "no interface has that address: correct the node's `address` in the cluster file"),
     (&["address already in use"], "stop the program that has this port (`ss -ltnp`)"),
     (&["not yet valid"], "compare the clocks of this machine and the control planes (`timedatectl`). If they agree, renew the certificate"),
-    // The runtime and its images.
+    // Container runtime and images.
     (&["expected cgroupsPath"], "give the kubelet and the runtime the same cgroup driver: SystemdCgroup in /etc/containerd/config.toml"),
     (&["cgroup driver", "different"], "give the kubelet (cgroupDriver) and the container runtime the same cgroup driver"),
     (&["runtime.v1.RuntimeService"], "take cri out of disabled_plugins in /etc/containerd/config.toml and restart containerd, which must be 1.6 or later"),
@@ -66,7 +66,7 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["pull image", ": not found"], "the registry lacks that image: check spec.kubernetes.version and imageRepository (`kubeadm config images list`)"),
     (&["ErrImageNeverPull"], "load that image into the runtime (`ctr -n k8s.io images import`)"),
     (&["failed to pull"], OF_IMAGES),
-    // Settings.
+    // Configuration.
     (&["unknown flag"], "take that flag out of extraArgs in the cluster file, or of /etc/default/kubelet"),
     (&["unrecognized feature gate"], "take that feature gate out of the cluster's settings: this version does not have it"),
     (&["node-labels"], "a kubelet may not give itself that label: take it out of node-labels, and write it under the pool's `labels`"),
@@ -94,7 +94,7 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["log of kube-", "no such file"], "put that file on each control plane, and mount it by extraVolumes in the cluster file"),
     (&["cluster ID mismatch"], "this etcd has data of another cluster: empty its folder, and remove its old member from the cluster"),
     (&["log of kube-vip"], "check vip_interface in kube-vip's manifest; on the first control plane it needs super-admin.conf"),
-    // The network.
+    // Networking.
     (&["cluster-info", "system:anonymous"], OF_ANONYMOUS),
     (&["identity of the API Server", "Unauthorized"], OF_ANONYMOUS),
     (&["x509:", "valid for"], "the certificate lacks the name that was called: call one that it has, or add it to apiServer.certSANs and make the certificate anew"),
@@ -132,7 +132,7 @@ const OF_NAMES: &str = "enter that name in DNS or in /etc/hosts of each machine,
 const OF_IMAGES: &str = "try `crictl pull IMAGE` on the machine. The runtime's service needs a proxy or a mirror of its own; another registry \
                          is kubeadm.cluster.imageRepository";
 
-/// The advice for a cause, where its words say nothing known.
+/// Returns the default hint for `cause`, used when no pattern matches.
 const fn of_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::TokenExpired | Cause::TokenRejected | Cause::CertificateKeyGone | Cause::CertificateKeyMismatch => {
@@ -199,17 +199,18 @@ const fn of_cause(cause: Cause) -> &'static str {
     }
 }
 
-/// What helps, if `text` has known words.
+/// Returns the hint for the first pattern that matches `text`.
 pub(super) fn by_words(text: &str) -> Option<&'static str> {
     BY_WORDS.iter().find(|(words, _)| words.iter().all(|word| text.contains(word))).map(|(_, advice)| *advice)
 }
 
-/// `message`, followed by what to do. `room` bytes of a failure's message stay free.
+/// Appends a remediation hint to `message`, truncating the message so that `room` bytes of the size
+/// limit remain free.
 pub(super) fn added(cause: Cause, message: &str, room: usize) -> String {
-    // The logs come in the order of how much they explain.
+    // Log excerpts are ordered by relevance, so try the shortest prefix first.
     let mut ends = message.match_indices("; log of ").map(|(at, _)| at).skip(1).chain([message.len()]);
     let advice = match ends.find_map(|end| by_words(&message[..end])) {
-        // The diagnosis has said what to do about a proxy.
+        // The diagnosis already includes a hint about the proxy.
         _ if message.contains("NO_PROXY") => String::new(),
         Some(advice) => format!(". To do: {advice}"),
         None => format!(". To do: {}", of_cause(cause)),

@@ -1,20 +1,21 @@
-//! kubeadm's arguments. They never contain a secret: secrets are in the files that they name.
+//! Builds kubeadm command lines. Arguments never contain secrets, only paths of files that do.
 
 use crate::instruction::JobKind;
 
-/// The phases that a control plane skips while it prepares: all that need etcd or its own API
-/// server.
+/// Phases skipped by the prepare step of a control-plane join: those that need etcd or the local
+/// API server.
 const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control-plane-join", "wait-control-plane"];
 
-/// The phases that are already done when a control plane finishes its join.
+/// Phases skipped by the finish step of a control-plane join, because earlier steps ran them.
 const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etcd", "kubelet-start", "etcd-join"];
 
 /// The first minor version whose kubeadm has the phase `etcd-join`, hidden until 1.34.
 const ETCD_JOIN_SINCE: u32 = 31;
 
-/// The arguments for a step that makes a member; `None` for other kinds. `theirs` are the
-/// configuration's own `skipPhases`. kubeadm ignores those if `--skip-phases` is given, so the flag
-/// lists both sets.
+/// Returns the kubeadm arguments for an init or join job, or `None` for any other `kind`.
+///
+/// `theirs` is the configuration's `skipPhases`. kubeadm ignores that field if `--skip-phases` is
+/// given, so the flag repeats those phases.
 pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<Vec<String>> {
     let (words, ours): (&[&str], &[&str]) = match kind {
         JobKind::Init => (&["init"], &[]),
@@ -37,17 +38,18 @@ pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<
     Some(arguments)
 }
 
-/// Returns the arguments that finish a [`JobKind::JoinWhole`] whose etcd member already votes.
-/// `minor` is the minor version of Kubernetes, if known.
+/// Returns the arguments that finish a [`JobKind::JoinWhole`] whose etcd member is already a voter.
+/// `minor` is the Kubernetes minor version, if known.
 pub(super) fn join_remainder(config: &str, theirs: &[String], minor: Option<u32>) -> Vec<String> {
     let arguments = join_arguments(JobKind::JoinFinish, config, theirs).unwrap_or_default().into_iter();
-    // kubeadm rejects the name of a phase that it does not have.
+    // kubeadm rejects unknown phase names.
     let lacks_phase = minor.is_some_and(|minor| minor < ETCD_JOIN_SINCE);
     arguments.map(|argument| if lacks_phase { argument.replace(",etcd-join", "") } else { argument }).collect()
 }
 
-/// The phases of `kubeadm init` after the control plane answers, one call each; every one may be
-/// repeated. `theirs` are the phases that the configuration skips.
+/// Returns the kubeadm invocations that finish an interrupted `kubeadm init` once the control plane
+/// is up, one per phase. Each is idempotent. `theirs` lists the phases that the configuration
+/// skips.
 pub fn init_remainder(config: &str, theirs: &[String]) -> Vec<Vec<String>> {
     let phase = |words: &[&str]| -> Vec<String> {
         ["init", "phase"].iter().chain(words).chain(&["--config", config]).map(|word| (*word).to_owned()).collect()
@@ -84,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn each_verb_has_the_call_that_was_seen_to_work() {
+    fn join_arguments_match_job_kind() {
         let table = [
             (JobKind::Init, "init --config F --upload-certs --skip-token-print --skip-certificate-key-print"),
             (
@@ -108,19 +110,19 @@ mod tests {
     }
 
     #[test]
-    fn phases_that_the_configuration_skips_are_repeated_when_the_flag_is_given() {
+    fn skip_phases_flag_includes_configured_phases() {
         let line = line(JobKind::JoinFinish, &["preflight", "control-plane-join/mark-control-plane"]);
         assert!(line.ends_with("etcd-join,control-plane-join/mark-control-plane"), "{line}");
         assert_eq!(line.matches("preflight").count(), 1);
     }
 
     #[test]
-    fn without_phases_of_ours_the_flag_is_absent_so_that_the_configuration_counts() {
+    fn skip_phases_flag_is_omitted_when_muster_skips_nothing() {
         assert!(!line(JobKind::JoinWorker, &["preflight"]).contains("--skip-phases"));
     }
 
     #[test]
-    fn the_remainder_of_an_init_leaves_out_what_the_configuration_skips() {
+    fn resumed_init_omits_configured_skip_phases() {
         let all = init_remainder(F, &[]);
         assert_eq!(all.len(), 7);
         assert!(all.iter().all(|call| call.ends_with(&["--config".to_owned(), F.to_owned()])));

@@ -1,9 +1,10 @@
-//! A second authority in kubeconfigs, as during an exchange of the cluster's CA. Whenever kubeadm
-//! renews a kubeconfig it keeps only the first certificate of `ca.crt` in it, and no copy. So the
-//! agent notes what the kubeconfigs had.
+//! Preserves additional CAs in kubeconfigs, for example during a cluster CA rotation.
 //!
-//! An authority counts as lost only if it went together with the client certificate, and `ca.crt`
-//! has not changed. Otherwise a person took it out.
+//! When kubeadm renews a kubeconfig, it embeds only the first certificate of `ca.crt` and keeps no
+//! backup. The agent therefore records each kubeconfig's CA bundle so that it can restore it.
+//!
+//! A CA counts as lost only if it disappeared when the client certificate changed and `ca.crt` did
+//! not. Otherwise an administrator is assumed to have removed it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,7 +19,8 @@ use super::Kubeadm;
 use crate::host::Host;
 use crate::preflight::Finding;
 
-/// The note. It exists only while there is a second authority, and `kubeadm reset` deletes it.
+/// The file that records the CA bundles. It exists only while a kubeconfig has more than one CA.
+/// `kubeadm reset` deletes it.
 const NOTE: &str = "/etc/kubernetes/pki/muster-authorities.json";
 const CA: &str = "/etc/kubernetes/pki/ca.crt";
 /// The kubeconfigs that kubeadm renews.
@@ -26,14 +28,14 @@ const KUBECONFIGS: [&str; 4] = ["admin.conf", "super-admin.conf", "controller-ma
 const AUTHORITIES: &str = "certificate-authority-data:";
 const CLIENT: &str = "client-certificate-data:";
 
-/// What one kubeconfig has. Nothing in it is secret.
+/// The recorded trust settings of one kubeconfig. Contains no secrets.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 struct Trust {
-    /// SHA-256 of `ca.crt` at that time.
+    /// SHA-256 of `ca.crt` when the record was made.
     ca: String,
-    /// SHA-256 of its client certificate.
+    /// SHA-256 of the kubeconfig's client certificate.
     client: String,
-    /// Its authorities: base64 of PEM.
+    /// The kubeconfig's CA bundle, as base64-encoded PEM.
     authorities: String,
 }
 
@@ -60,7 +62,7 @@ fn certificates_in(pem: &[u8]) -> usize {
     String::from_utf8_lossy(pem).matches("-----BEGIN CERTIFICATE-----").count()
 }
 
-/// The path of a kubeconfig.
+/// Returns the path of the kubeconfig file `name`.
 pub(super) fn path(name: &str) -> String {
     format!("/etc/kubernetes/{name}")
 }
@@ -69,7 +71,7 @@ fn noted(host: &dyn Host) -> BTreeMap<String, Trust> {
     host.read(NOTE).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 
-/// The kubeconfigs that have lost an authority, by name.
+/// Returns the names of the kubeconfigs from which kubeadm has dropped a CA.
 pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
     let noted = noted(host);
     let has_lost = |name: &&str| {
@@ -78,14 +80,14 @@ pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
     KUBECONFIGS.into_iter().filter(has_lost).collect()
 }
 
-/// The finding by which the servers learn of a loss.
+/// Returns a non-fatal preflight finding if kubeadm has dropped a CA from any kubeconfig.
 pub(super) fn finding(host: &dyn Host) -> Option<Finding> {
     let lost = lost(host);
     let message = format!("kubeadm has dropped the second authority of {}; Muster puts it back", lost.join(", "));
     (!lost.is_empty()).then(|| Finding { check: AUTHORITY_LOST.to_owned(), message, fatal: false })
 }
 
-/// Gives a kubeconfig the authorities that were noted for it.
+/// Restores the recorded CA bundle of the kubeconfig `name`.
 pub(super) fn put_back(host: &dyn Host, name: &str) -> io::Result<()> {
     let (Some(before), Some(now)) = (noted(host).remove(name), Trust::read(host, name)) else { return Ok(()) };
     let content = Zeroizing::new(host.read(&path(name))?);
@@ -94,14 +96,14 @@ pub(super) fn put_back(host: &dyn Host, name: &str) -> io::Result<()> {
 }
 
 impl Kubeadm {
-    /// Notes the authorities of the kubeconfigs that have more than one. What is lost stays noted,
-    /// and so does a file that can't be read now.
+    /// Records the CA bundle of each kubeconfig that trusts more than one CA. Keeps the existing
+    /// record of a kubeconfig that has lost a CA or is unreadable.
     pub fn note_authorities(&self) {
         let host = self.host.as_ref();
         let (before, lost) = (noted(host), lost(host));
         let mut now = before.clone();
-        // At the end of an exchange `ca.crt` loses the old authority before the kubeconfigs do. The
-        // note then keeps the earlier `ca.crt`, so that the old authority is never put back.
+        // At the end of a rotation, the old CA is removed from `ca.crt` before the kubeconfigs. The
+        // record then keeps the earlier `ca.crt` hash, so the old CA is never restored.
         let has_one_ca = certificates_in(&host.read(CA).unwrap_or_default()) <= 1;
         let is_retired =
             |old: &Trust, new: &Trust| has_one_ca && old.ca != new.ca && old.authorities == new.authorities;
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn an_authority_that_a_renewal_dropped_comes_back_and_one_that_a_person_took_out_does_not() {
+    fn ca_dropped_by_renewal_is_restored_unless_removed_manually() {
         let root = tempfile::tempdir().unwrap();
         let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
         let host = kubeadm.host.as_ref();

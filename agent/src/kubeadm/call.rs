@@ -1,4 +1,4 @@
-//! One kubeadm call: scrubbed output, phases as they come, and a diagnosis at the end.
+//! Runs one kubeadm command, streams its redacted output and phases, and diagnoses a failure.
 
 use std::io;
 use std::time::Duration;
@@ -10,18 +10,19 @@ use crate::host::{Call, Exit, Host};
 use crate::kubeadm::{Cause, Diagnosis, Scrubber, diagnose, phase_of};
 use crate::report::Progress;
 
-/// How a call of kubeadm ended.
+/// The outcome of a kubeadm command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum CallEnd {
-    /// With code 0.
+    /// kubeadm exited with code 0.
     Done,
-    /// With an error.
+    /// kubeadm failed, timed out or could not be started.
     Failed(Diagnosis),
-    /// The agent is being stopped.
+    /// The agent is shutting down.
     Stopped,
 }
 
-/// Calls kubeadm with `arguments`.
+/// Runs kubeadm with `arguments` and the timeout `limit`, sending redacted output and phase
+/// progress to `feed`.
 pub(super) async fn kubeadm(
     host: &dyn Host,
     arguments: Vec<String>,
@@ -69,14 +70,14 @@ fn over_limit(limit: Duration, phase: Option<String>) -> Diagnosis {
     Diagnosis {
         cause: Cause::TimedOut,
         message: format!("kubeadm was ended after {} s, at {at}", limit.as_secs()),
-        // In any phase, kubeadm may have been writing, so the machine does not count as untouched.
+        // kubeadm may have been writing files in any phase, so the machine counts as modified.
         phase: Some(at.to_owned()),
     }
 }
 
 fn without_words(code: Option<i32>, lines: &[String], phase: Option<String>) -> Diagnosis {
     let how = code.map_or_else(|| "was ended by a signal".to_owned(), |code| format!("ended with code {code}"));
-    // Before 1.34 kubeadm does not mark its error, and prints this advice after it.
+    // Before 1.34, kubeadm does not prefix its error, and prints this hint after it.
     let says_something = |line: &&String| !line.trim().is_empty() && !line.starts_with("To see the stack trace");
     let last = lines.iter().rfind(says_something).map_or("", String::as_str);
     Diagnosis {

@@ -2,26 +2,26 @@
 
 pub use muster_cluster::Cause;
 
-/// What kubeadm's output says about its failure.
+/// A kubeadm failure, as parsed from its output.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnosis {
-    /// From the closed list.
+    /// The classified cause of the failure.
     pub cause: Cause,
-    /// kubeadm's last error, without stack and framing.
+    /// kubeadm's last error message, without the prefix and stack trace.
     pub message: String,
-    /// The phase that failed, if kubeadm named it.
+    /// The phase that failed, if kubeadm reported it.
     pub phase: Option<String>,
 }
 
 impl Diagnosis {
-    /// Whether the failure came before kubeadm changed anything: in its checks, or before its first
-    /// phase.
+    /// Returns whether kubeadm failed before modifying the machine: during preflight or before its
+    /// first phase.
     pub fn left_untouched(&self) -> bool {
         self.phase.as_deref().is_none_or(|phase| phase == "preflight")
     }
 }
 
-/// kubeadm's preflight checks (`[ERROR Name]: …`), the most specific first.
+/// Causes by preflight check name (`[ERROR Name]: …`), most specific first.
 const CHECKS: &[(&str, Cause)] = &[
     ("FileAvailable--etc-kubernetes-kubelet.conf", Cause::AlreadyJoined),
     ("FileAvailable-", Cause::Leftovers),
@@ -36,7 +36,7 @@ const CHECKS: &[(&str, Cause)] = &[
     ("KubernetesVersion", Cause::UnsupportedVersion),
 ];
 
-/// Parts of error messages and their causes. The first match wins, so the more specific come first.
+/// Causes by error substring. The first match wins, so more specific patterns come first.
 const WORDS: &[(&str, Cause)] = &[
     ("no space left on device", Cause::DiskFull),
     ("failed to create new CRI runtime service", Cause::ContainerRuntime),
@@ -86,8 +86,8 @@ const WORDS: &[(&str, Cause)] = &[
     ("context deadline exceeded", Cause::ApiServerUnreachable),
 ];
 
-/// How Go ends the error of a request when a proxy refuses the tunnel: the URL in quotes, and the
-/// bare text of the status. An API server's own refusal is a whole sentence.
+/// Suffixes of Go's HTTP error when a proxy refuses the tunnel: the quoted URL followed by the bare
+/// status text. An API server's own error is a full sentence.
 const OF_PROXIES: [&str; 5] = [
     "\": Forbidden",
     "\": Proxy Authentication Required",
@@ -96,16 +96,16 @@ const OF_PROXIES: [&str; 5] = [
     "\": Gateway Timeout",
 ];
 
-/// What to do about such an error.
+/// The hint appended to an error that came from an HTTP proxy.
 const THROUGH_PROXY: &str = "; the request went through the HTTP proxy of the agent's environment: add the cluster's endpoint to NO_PROXY there, and restart the agent";
 
-/// What `output` (both streams, in the order of lines) says about a failure; `None` if it holds no
-/// error.
+/// Diagnoses a failure from kubeadm's `output` (stdout and stderr lines, in order). Returns `None`
+/// if the output contains no error.
 pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnosis> {
     let lines: Vec<&str> = output.into_iter().collect();
     let mut error = last_error(&lines)?;
     let checks: Vec<&str> = lines.iter().filter_map(|line| line.trim_start().strip_prefix("[ERROR ")).collect();
-    // Since 1.34 an error of the preflight phase that is of no check stands before the last line.
+    // Since 1.34, a preflight error that belongs to no check is printed before the last line.
     let list = lines.iter().position(|line| line.starts_with("[preflight] Some fatal errors occurred"));
     if let Some(line) = list.and_then(|at| lines.get(at + 1)).filter(|_| checks.is_empty()) {
         error = format!("{error}: {line}");
@@ -118,7 +118,7 @@ pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnos
     let told = || checks.iter().map(|check| check.replacen("]: ", ": ", 1)).collect::<Vec<_>>().join("; ");
     let mut message = if failed_checks { told() } else { error.clone() };
     let is_of_proxy = error.contains("proxyconnect tcp") || OF_PROXIES.iter().any(|end| error.ends_with(end));
-    // Images are pulled by the container runtime, which has an environment of its own.
+    // Images are pulled by the container runtime, which has its own proxy settings.
     if is_of_proxy && !failed_checks && cause != Cause::ImagePull {
         message += THROUGH_PROXY;
     }
@@ -138,8 +138,8 @@ pub(super) fn of_words(error: &str) -> Cause {
     WORDS.iter().find(|(words, _)| error.contains(words)).map_or(Cause::Unknown, |(_, cause)| *cause)
 }
 
-/// The last block that begins like an error of kubeadm or kubectl, up to the stack trace or the
-/// advice to ask for one.
+/// Returns the last kubeadm or kubectl error in `lines`, without the stack trace or the hint on how
+/// to get one.
 fn last_error(lines: &[&str]) -> Option<String> {
     let start = lines.iter().rposition(|line| begins_error(line))?;
     let block = lines[start..].iter().enumerate().take_while(|(at, line)| *at == 0 || !ends_error(line));

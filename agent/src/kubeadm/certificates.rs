@@ -1,4 +1,4 @@
-//! The certificates that kubeadm has made on a control plane, read from their files.
+//! Reads the certificates that kubeadm created on a control-plane node.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
@@ -9,26 +9,27 @@ use zeroize::Zeroizing;
 
 use crate::host::Host;
 
-/// Where kubeadm keeps certificates and keys.
+/// kubeadm's directory for certificates and keys.
 pub(super) const PKI: &str = "/etc/kubernetes/pki";
-/// The authority of the cluster itself.
+/// The file stem of the cluster CA.
 pub(super) const CA: &str = "ca";
-/// All authorities, by their files' names without the ending.
+/// The file stems of all CAs, relative to [`PKI`].
 const AUTHORITIES: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
 
-/// A certificate that `kubeadm certs renew` knows.
+/// A leaf certificate that `kubeadm certs renew` can renew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Leaf {
-    /// Its file: a certificate below [`PKI`], or a kubeconfig beside that.
+    /// The file name: a certificate under [`PKI`], or a kubeconfig in `/etc/kubernetes`.
     pub(super) file: &'static str,
-    /// The authority that signs it.
+    /// The file stem of the signing CA.
     pub(super) authority: &'static str,
 }
 
-/// What the API server serves.
+/// The API server's serving certificate.
 pub(super) const API_SERVER: Leaf = Leaf { file: "apiserver.crt", authority: CA };
 
-/// All of them. A machine has only some if its etcd is external, or if it is not the first.
+/// All leaf certificates. Some are absent with external etcd, or on a control-plane node other than
+/// the first.
 pub(super) const LEAVES: [Leaf; 11] = [
     API_SERVER,
     Leaf { file: "apiserver-kubelet-client.crt", authority: CA },
@@ -43,17 +44,18 @@ pub(super) const LEAVES: [Leaf; 11] = [
     Leaf { file: "scheduler.conf", authority: CA },
 ];
 
-/// What is needed of a certificate. Times are milliseconds since 1970.
+/// The validity period and key algorithm of a certificate. Times are Unix milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Parsed {
     pub(super) begins_ms: u64,
     pub(super) ends_ms: u64,
-    /// kubeadm's word for its key, such as `RSA-2048`; `None` for a kind that kubeadm can't make.
+    /// The key algorithm in kubeadm's notation, such as `RSA-2048`. `None` if kubeadm does not
+    /// support the key type.
     pub(super) key_algorithm: Option<String>,
 }
 
 impl Parsed {
-    /// The first certificate in a PEM text.
+    /// Parses the first certificate in `pem`.
     pub(super) fn of(pem: &[u8]) -> Option<Self> {
         let der = CertificateDer::from_pem_slice(pem).ok()?;
         let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
@@ -67,7 +69,7 @@ impl Parsed {
         Some(Self { begins_ms: ms(validity.not_before), ends_ms: ms(validity.not_after), key_algorithm })
     }
 
-    /// From its making to its end.
+    /// Returns the certificate's lifetime in milliseconds, excluding backdating.
     pub(super) fn life_ms(&self) -> u64 {
         let valid_ms = self.ends_ms.saturating_sub(self.begins_ms);
         if valid_ms > BACKDATED_MS { valid_ms - BACKDATED_MS } else { valid_ms }
@@ -79,22 +81,22 @@ impl Parsed {
 }
 
 impl Leaf {
-    /// The path of its file.
+    /// Returns the path of the certificate or kubeconfig file.
     pub(super) fn path(self) -> String {
         format!("{}/{}", if self.key_path().is_some() { PKI } else { "/etc/kubernetes" }, self.file)
     }
 
-    /// The path of its key; `None` for a kubeconfig, which has the key inside.
+    /// Returns the path of the private key, or `None` for a kubeconfig, which embeds its key.
     pub(super) fn key_path(self) -> Option<String> {
         self.file.strip_suffix(".crt").map(|stem| format!("{PKI}/{stem}.key"))
     }
 
-    /// What `kubeadm certs renew` calls it.
+    /// Returns the certificate's name as an argument of `kubeadm certs renew`.
     pub(super) fn word(self) -> String {
         self.file.trim_end_matches(".crt").replace('/', "-")
     }
 
-    /// Its certificate; `None` if the machine has none that can be read.
+    /// Reads and parses the certificate. Returns `None` if it is missing or invalid.
     pub(super) fn read(self, host: &dyn Host) -> Option<Parsed> {
         let content = Zeroizing::new(host.read(&self.path()).ok()?);
         if self.key_path().is_some() {
@@ -106,17 +108,17 @@ impl Leaf {
     }
 }
 
-/// Whether this machine can sign with that authority.
+/// Checks whether this machine has the private key of the CA `authority`.
 pub(super) fn can_sign(host: &dyn Host, authority: &str) -> bool {
     host.exists(&format!("{PKI}/{authority}.key"))
 }
 
-/// The certificate of that authority. Of several in its file, the first one signs.
+/// Reads the signing certificate of the CA `authority`, which is the first in its file.
 pub(super) fn authority(host: &dyn Host, authority: &str) -> Option<Parsed> {
     Parsed::of(&host.read(&format!("{PKI}/{authority}.crt")).ok()?)
 }
 
-/// The ends of all leaves and authorities that the machine has.
+/// Returns the expiry times of all leaf and CA certificates on this machine.
 pub(super) fn ends(host: &dyn Host) -> Vec<CertificateEnd> {
     let leaves = LEAVES.iter().filter_map(|leaf| {
         let kind = if can_sign(host, leaf.authority) { CertificateKind::Renewable } else { CertificateKind::External };
@@ -135,9 +137,11 @@ fn decoded(value: &Value) -> Option<Vec<u8>> {
     STANDARD.decode(value.as_str()?).ok()
 }
 
-/// A renewed kubeconfig with the authorities that it trusted `before`; `None` if it has lost none.
-/// kubeadm writes only the first certificate of ca.crt into it, which would break a rotation of the
-/// authority that is under way.
+/// Returns the `renewed` kubeconfig with the CAs from `before` restored, or `None` if no CA was
+/// dropped.
+///
+/// kubeadm embeds only the first certificate of `ca.crt`, which would break a CA rotation in
+/// progress.
 pub(super) fn with_authorities_of(before: &[u8], renewed: &[u8]) -> Option<Zeroizing<String>> {
     const FIELD: &str = "certificate-authority-data";
     let certificates = |pem: &[u8]| CertificateDer::pem_slice_iter(pem).flatten().collect::<Vec<_>>();

@@ -1,37 +1,38 @@
-//! Notices that something was changed on a machine that has joined, without starting a program.
+//! Detects changes to a joined machine without spawning processes.
 
 use serde_json::Value;
 
 use super::{Kubeadm, manifests};
 use crate::host::{Host, stamp_of};
 
-/// The programs whose versions the preflight report has.
+/// The binaries whose versions appear in the preflight report.
 const PROGRAMS: [&str; 6] = ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "cri-dockerd"];
 
-/// The folders with kubeconfigs, static Pods and certificates. Every file in them counts.
+/// The directories of kubeconfigs, static Pods and certificates. Every file in them is monitored.
 const FOLDERS: [&str; 4] =
     ["/etc/kubernetes", "/etc/kubernetes/manifests", "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
 
-/// The kubelet's settings, as kubeadm writes them.
+/// The kubelet configuration file that kubeadm writes.
 pub(super) const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
 
-/// Where `kubeadm upgrade` leaves the files that it has replaced, and how its folders there begin
-/// (kubeadm phases/upgrade). It never deletes them.
+/// The directory in which `kubeadm upgrade` backs up replaced files, and the name prefixes of its
+/// backups (kubeadm phases/upgrade). kubeadm never deletes them.
 const BACKUPS: (&str, [&str; 2]) = ("/etc/kubernetes/tmp", ["kubeadm-backup-manifests", "kubeadm-kubelet-config"]);
 
-/// The paths of the folders that upgrades have left.
+/// Returns the backup directories left by `kubeadm upgrade`.
 pub(super) fn backups(host: &dyn Host) -> Vec<String> {
     let (dir, beginnings) = BACKUPS;
     let names = host.folders(dir).into_iter().filter(|name| beginnings.iter().any(|it| name.starts_with(it)));
     names.map(|name| format!("{dir}/{name}")).collect()
 }
 
-/// When `kubeadm upgrade` last copied the kubelet's settings, which each upgrade does; 0: never.
+/// Returns the time of the last `kubeadm upgrade` in Unix milliseconds, or 0 if there was none.
+/// Uses the kubelet configuration backup that every upgrade writes.
 pub(super) fn upgraded_ms(host: &dyn Host) -> u64 {
     backups(host).iter().map(|dir| host.written_ms(&format!("{dir}/config.yaml"))).max().unwrap_or_default()
 }
 
-/// The tag of the image in the API server's static Pod; empty if there is none.
+/// Returns the image tag of the API server's static Pod, or an empty string if there is none.
 pub(super) fn api_server_version(host: &dyn Host) -> String {
     let text = host.read("/etc/kubernetes/manifests/kube-apiserver.yaml").unwrap_or_default();
     let pod: Value = serde_saphyr::from_str(&String::from_utf8_lossy(&text)).unwrap_or_default();
@@ -50,8 +51,8 @@ pub(super) fn signing_duration(host: &dyn Host) -> String {
 }
 
 impl Kubeadm {
-    /// A number that changes when one of the programs or of kubeadm's files is written, or
-    /// packages may want a reboot.
+    /// Returns a fingerprint that changes when a monitored binary or kubeadm file is modified, or
+    /// when a package update may require a reboot.
     pub fn stamp(&self) -> u64 {
         let host = self.host.as_ref();
         let in_folder = |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
@@ -62,7 +63,7 @@ impl Kubeadm {
         stamp_of(&(programs, host.stamp(KUBELET_CONFIG), files, super::reboot::stamp(host)))
     }
 
-    /// Whether a kubeadm runs. What it has written so far may still be taken back.
+    /// Checks whether a kubeadm process is running. If so, its changes may still be rolled back.
     pub fn is_at_work(&self) -> bool {
         self.host.is_running("kubeadm")
     }

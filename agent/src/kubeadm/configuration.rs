@@ -1,29 +1,29 @@
-//! Reads and masks rendered kubeadm configuration. It is never changed here.
+//! Reads and redacts rendered kubeadm configuration.
 
 use serde::Deserialize;
 
-/// kubeadm's own field, in any of the documents of a file.
+/// The `skipPhases` field of one YAML document in a kubeadm configuration.
 #[derive(Deserialize)]
 struct Document {
     #[serde(default, rename = "skipPhases")]
     skip_phases: Option<Vec<String>>,
 }
 
-/// The phases that the configuration itself asks to skip. kubeadm ignores them if `--skip-phases`
-/// is given ("flag wins"), so they must be repeated there.
+/// Returns the phases listed in the configuration's `skipPhases` fields. kubeadm ignores them if
+/// `--skip-phases` is given, so callers must repeat them in that flag.
 ///
 /// # Errors
-/// If it is not YAML.
+/// Returns an error if `yaml` cannot be parsed.
 pub fn skip_phases(yaml: &str) -> Result<Vec<String>, serde_saphyr::Error> {
     let documents: Vec<Option<Document>> = serde_saphyr::from_multiple(yaml)?;
     Ok(documents.into_iter().flatten().filter_map(|document| document.skip_phases).flatten().collect())
 }
 
-/// Fields whose values are secret, in every version of the format and in kubeconfigs.
+/// Names of secret fields in all kubeadm API versions and in kubeconfigs.
 const SECRET_FIELDS: &[&str] =
     &["token", "tlsBootstrapToken", "certificateKey", "client-key-data", "password", "secret"];
 
-/// `yaml` with the values of secret fields masked, for people to read.
+/// Returns `yaml` with the values of secret fields masked, for display.
 pub fn mask(yaml: &str) -> String {
     let mut masked: String = yaml.lines().map(|line| format!("{}\n", mask_line(line))).collect();
     if !yaml.ends_with('\n') {
@@ -52,8 +52,8 @@ fn mask_line(line: &str) -> String {
     out
 }
 
-/// The length in bytes of the value at the start of `text`: up to the end of its flow mapping or
-/// line, or up to its closing quote.
+/// Returns the length in bytes of the YAML value at the start of `text`. The value ends at its
+/// closing quote, a flow delimiter or the end of the line.
 fn value_length(text: &str) -> usize {
     let spaces = text.len() - text.trim_start().len();
     let value = &text[spaces..];
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn skipped_phases_are_gathered_from_every_document() {
+    fn skip_phases_are_collected_from_all_documents() {
         let yaml = "kind: InitConfiguration\nskipPhases: [addon/kube-proxy, addon/coredns]\n---\nkind: ClusterConfiguration\n\
                     ---\n---\nkind: JoinConfiguration\nskipPhases:\n- preflight\n";
         assert_eq!(skip_phases(yaml).unwrap(), ["addon/kube-proxy", "addon/coredns", "preflight"]);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn masking_hides_every_secret_in_block_and_flow_form() {
+    fn mask_hides_secrets_in_block_and_flow_yaml() {
         let yaml = "discovery:\n  bootstrapToken: {apiServerEndpoint: \"a:6443\", token: abcdef.0123456789abcdef, caCertHashes: []}\n  \
                     tlsBootstrapToken: abcdef.0123456789abcdef\ncontrolPlane:\n  certificateKey: \"e6a2eb85\"\nbootstrapTokens:\n\
                     - token: \"abcdef.0123456789abcdef\"\n  ttl: 24h\n";
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn masking_hides_secrets_of_json() {
+    fn mask_hides_secrets_in_json() {
         let masked = mask(r#"{"discovery":{"tlsBootstrapToken":"abcdef.0123456789abcdef"},"x":1}"#);
         assert!(!masked.contains("0123456789abcdef") && masked.contains("\"x\":1"), "{masked}");
     }

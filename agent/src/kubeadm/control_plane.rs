@@ -1,5 +1,5 @@
-//! A look at a control plane that has joined: its certificates, and which of its programs run. Only
-//! the readiness check makes requests; the rest is cheap enough for every few seconds.
+//! Inspects the certificates and static Pods of a joined control-plane node. Only the readiness
+//! check sends requests; the rest is cheap enough to run every few seconds.
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind, DAY_MS, DEFAULT_LIFE_MS};
 
@@ -13,9 +13,9 @@ use crate::preflight::ControlPlane;
 /// One of kubeadm's static Pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Pod {
-    /// Its name, which is that of its program.
+    /// The Pod's name, which is also the name of its binary.
     pub(super) name: &'static str,
-    /// The port that it usually listens on.
+    /// The Pod's default port.
     pub(super) port: u16,
 }
 
@@ -25,26 +25,27 @@ pub(super) const CONTROLLER_MANAGER: Pod = Pod { name: "kube-controller-manager"
 pub(super) const SCHEDULER: Pod = Pod { name: "kube-scheduler", port: 10259 };
 pub(super) const PODS: [Pod; 4] = [ETCD, API, CONTROLLER_MANAGER, SCHEDULER];
 
-/// Only a control plane with a local etcd member has this file.
+/// A file that exists only on a control-plane node with a local etcd member.
 const ETCD_PEER_CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/peer.crt";
 
-/// What the API server's certificate for calls to itself is called in a report.
+/// The name under which the API server's loopback certificate is reported.
 const LOOPBACK: &str = "kube-apiserver:loopback";
 
 impl Pod {
-    /// The path of its file.
+    /// Returns the path of the Pod's manifest.
     pub(super) fn manifest(self) -> String {
         format!("/etc/kubernetes/manifests/{}.yaml", self.name)
     }
 
-    /// Its process, if it runs and the agent can see it.
+    /// Returns the Pod's process if it is running and visible to the agent.
     pub(super) fn process(self, host: &dyn Host) -> Option<PodProcess> {
         host.pod_processes(&[self.name]).pop()
     }
 }
 
 impl Kubeadm {
-    /// Empty on a worker.
+    /// Returns this node's certificate expiry times and stopped static Pods. Both are empty on a
+    /// worker.
     pub fn control_plane(&self) -> ControlPlane {
         let host = self.host.as_ref();
         if !host.exists(&API_SERVER.path()) {
@@ -54,10 +55,10 @@ impl Kubeadm {
         let process = |pod: Pod| processes.iter().find(|process| process.program == pod.name);
         let mut certificates = certificates::ends(host);
         certificates.extend(process(API).map(|process| loopback(host, process)));
-        // The kubelet renews its own certificate, unless that has run out.
+        // The kubelet renews its own certificate unless it has already expired.
         let of_kubelet = kubelet_certificate::run_out(host).filter(|_| certificates::can_sign(host, CA));
         certificates.extend(of_kubelet.map(|it| it.end("kubelet.conf", CertificateKind::Renewable)));
-        // A cluster may do without the others, and etcd may be elsewhere.
+        // Only the API server is mandatory; etcd may be external.
         let is_expected = |pod: Pod| {
             pod == API || host.exists(&pod.manifest()) || (pod == ETCD && host.exists(ETCD_PEER_CERTIFICATE))
         };
@@ -76,7 +77,7 @@ impl Kubeadm {
         if awaits_etcd || !host.exists(&API.manifest()) {
             return Vec::new();
         }
-        // The API server's readiness includes that of its etcd.
+        // The API server's readiness check covers its etcd.
         if api::own_api_ready(host).await {
             // With an alarm such as NOSPACE, both are ready but etcd refuses every write.
             let has_alarm = has_etcd && host.etcd_report().await.is_ok_and(|report| alarm(&report).is_some());
@@ -91,14 +92,16 @@ impl Kubeadm {
     }
 }
 
-/// The certificate that an API server makes at its start for calls to itself. It is in no file,
-/// only a restart renews it, and the API server stops working at its end (kubernetes#86552). It
-/// lives for three years since Kubernetes 1.33, and for one year before.
+/// Returns the estimated expiry of the API server's loopback certificate.
+///
+/// The API server generates this certificate in memory at startup and stops working when it expires
+/// (kubernetes#86552). Only a restart renews it. It is valid for 3 years since Kubernetes 1.33, and
+/// for 1 year before.
 pub(super) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateEnd {
     let manifest = String::from_utf8_lossy(&host.read(&API.manifest()).unwrap_or_default()).into_owned();
     let minor = manifest.split_once("kube-apiserver:v1.").and_then(|(_, tag)| tag.split('.').next()?.parse().ok());
     let life_ms = DEFAULT_LIFE_MS * if minor.is_some_and(|minor: u32| minor >= 33) { 3 } else { 1 };
-    // Whole days, so that a clock which is being corrected does not change the report.
+    // Round to whole days so that clock adjustments do not change the report.
     let ends_ms = process.started_ms / DAY_MS * DAY_MS + life_ms;
     CertificateEnd { name: LOOPBACK.to_owned(), kind: CertificateKind::Renewable, ends_ms, life_ms }
 }

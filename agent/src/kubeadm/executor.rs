@@ -1,4 +1,4 @@
-//! Makes the calls on a real machine.
+//! Executes jobs on a real machine.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -14,29 +14,30 @@ use crate::report::{Ended, EtcdMembers, Failure, Seen};
 /// The timeout of a kubeadm call that normally takes a second.
 pub(super) const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
 
-/// How far before a later step its logs are read, in milliseconds.
+/// How much earlier log history to read when a later step fails, in milliseconds.
 pub(super) const EARLIER_MS: u64 = 5 * 60_000;
 
-/// Stock kubeadm on a machine.
+/// The job executor that runs unmodified kubeadm on a machine.
 #[derive(Clone)]
 pub struct Kubeadm {
     pub(super) host: SharedHost,
-    /// `None` until a server has said them.
+    /// The preflight requirements. `None` until a server has sent them.
     requirements: Arc<Mutex<Option<Requirements>>>,
-    /// Held while the preflight checks run. kubeadm's checks bind ports for a moment, so two at
-    /// once could fail each other.
+    /// Serialises preflight runs. kubeadm's checks bind ports briefly, so concurrent runs could
+    /// fail.
     pub(super) checking: Arc<tokio::sync::Mutex<()>>,
-    /// Whether the machine's packages wanted a reboot when they were last asked.
+    /// The cached result of the last check for a reboot required by package updates.
     pub(super) wants_reboot: Arc<super::reboot::Asked>,
 }
 
 impl Kubeadm {
-    /// On this machine.
+    /// Creates an executor for `host`.
     pub fn new(host: SharedHost) -> Self {
         Self { host, requirements: Arc::default(), checking: Arc::default(), wants_reboot: Arc::default() }
     }
 
-    /// Sets what the preflight checks go by. `None`: the server has not said it yet.
+    /// Sets the requirements for preflight checks. `None` means that the server has not sent them
+    /// yet.
     pub fn require(&self, requirements: Option<Requirements>) {
         *self.requirements.lock().unwrap_or_else(PoisonError::into_inner) = requirements;
     }
@@ -45,7 +46,7 @@ impl Kubeadm {
         self.requirements.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Does a job and, where a join failed half-way, cleans up after it.
+    /// Executes `job`, reporting progress to `feed`. Cleans up after a partially failed join.
     pub async fn execute(&self, job: Job, feed: &Feed) -> Ended {
         match job.kind {
             JobKind::Init
@@ -68,8 +69,8 @@ impl Kubeadm {
         }
     }
 
-    /// Ends the processes that an earlier run left behind, and repairs what a power cut left half
-    /// written.
+    /// Terminates processes orphaned by an earlier agent run and repairs files left half-written by
+    /// a power loss.
     pub async fn take_over(&self) {
         self.host.end_orphans().await;
         match kubelet_certificate::mend(self.host.as_ref()) {
@@ -90,7 +91,7 @@ impl Kubeadm {
         super::upgrade::take_over(self.host.as_ref()).await;
     }
 
-    /// Removes files with credentials. A failure is logged; nothing more can be done about it.
+    /// Deletes the credential files at `paths`. Failures are only logged.
     pub fn sweep(&self, paths: &[String]) {
         for path in paths {
             if let Err(error) = self.host.remove(path) {
@@ -99,10 +100,11 @@ impl Kubeadm {
         }
     }
 
-    /// Waits for the Node. If it does not become Ready, the logs say more than its condition.
+    /// Waits for the Node to become Ready. On timeout, adds log excerpts to the failure, because
+    /// they explain more than the Node's condition.
     async fn wait_ready(&self, job: &Job, feed: &Feed) -> Ended {
         let host = self.host.as_ref();
-        // Left if the agent died at the very end of the join.
+        // The backup remains if the agent crashed at the very end of the join.
         kept::forget(host);
         let since_ms = host.unix_ms().saturating_sub(EARLIER_MS);
         let pulls = self.image_pulls().await;

@@ -1,6 +1,6 @@
 //! Refuses `kubeadm init` if the cluster's endpoint already serves a certificate from its CA. After
-//! a restore, a server may not know that the cluster exists. A second init would create a second
-//! etcd behind the same endpoint and CA.
+//! a restore, the server's state may have no record that the cluster was initialised. A second init
+//! would create a second etcd behind the same endpoint and CA.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,12 +26,12 @@ const CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
 /// The timeout for name lookup, connect and handshake. It allows two retransmissions of the SYN.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Returns the failure to report if the job is an init of a cluster that already exists. Call it
-/// after any reset and before any file is written.
+/// Returns the failure to report if the job would initialise a cluster that already exists. Must be
+/// called after any reset and before any file is written.
 ///
-/// An endpoint that does not answer allows the init: that is normal before the first one.
+/// An unreachable endpoint allows the init, because that is normal for a new cluster.
 pub(super) async fn refusal(job: &Job) -> Option<Failure> {
-    // The remainder of an interrupted init would find this machine's own API server.
+    // A resumed init would find this machine's own API server.
     if job.kind != JobKind::Init || job.mode == Mode::Remainder {
         return None;
     }

@@ -1,5 +1,6 @@
-//! Machines as people have them, from public bug reports. Files and sockets are real, in a
-//! temporary folder. Programs answer from a script; `lab` has the real kubeadm.
+//! Regression tests for real-world machine setups, taken from public bug reports. Files and sockets
+//! are real, in a temporary directory. Command output is scripted, except in `lab`, which runs real
+//! kubeadm.
 
 mod checks;
 mod failures;
@@ -26,29 +27,29 @@ use crate::report::EtcdMembers;
 const CONTAINERD: &str = "/run/containerd/containerd.sock";
 const CRIO: &str = "/run/crio/crio.sock";
 
-/// What a program does: its exit code and its lines.
+/// A scripted command, which returns an exit code and its output.
 type Program = Box<dyn Fn(&Bench, &str) -> (i32, String) + Send + Sync>;
 
 struct Bench {
     root: tempfile::TempDir,
     machine: Machine,
-    /// By the start of the command line; the last that fits.
+    /// Scripted commands by command-line prefix. The last match wins.
     programs: Mutex<Vec<(&'static str, Arc<Program>)>>,
     calls: Mutex<Vec<String>>,
     sockets: Mutex<Vec<UnixListener>>,
-    /// The machine's ports, each with a real one that stands in for it.
+    /// Simulated ports in use, each backed by a real listener on another port.
     ports: Mutex<Vec<(u16, std::net::TcpListener)>>,
     /// File systems, each with its mount point.
     volumes: Mutex<Vec<(&'static str, Volume)>>,
-    /// Programs that somebody else has started.
+    /// Names of running processes that the agent did not start.
     running: Mutex<Vec<&'static str>>,
     proxy: Mutex<Option<Proxy>>,
-    /// Its addresses, each in a /24. The first has the default route.
+    /// The host's addresses, each in a /24. The first has the default route.
     sources: Mutex<Vec<IpAddr>>,
 }
 
 impl Bench {
-    /// A machine that has all it needs.
+    /// Creates a host that passes all preflight checks.
     fn new() -> Arc<Self> {
         let root = tempfile::tempdir().unwrap();
         let machine = Machine::new(root.path().to_owned(), "", String::new());
@@ -92,7 +93,7 @@ impl Bench {
         UnixListener::bind(self.at(path)).unwrap()
     }
 
-    /// Somebody listens there and says nothing.
+    /// Binds a Unix socket at `path` that never responds.
     fn listen(&self, path: &str) {
         self.sockets.lock().unwrap().push(self.bind(path));
     }
@@ -137,7 +138,7 @@ fn control_plane() -> Requirements {
     }
 }
 
-/// The finding of that check, which must have all these words.
+/// Returns the finding for `check` whose message contains all `words`. Panics if there is none.
 #[track_caller]
 fn found<'a>(report: &'a Preflight, check: &str, words: &[&str]) -> &'a Finding {
     let fits = |finding: &&Finding| finding.check == check && words.iter().all(|word| finding.message.contains(word));

@@ -17,10 +17,11 @@ use super::{Kubeadm, preflight};
 use crate::executor::Feed;
 use crate::host::Host;
 
-/// Exists from [`ImagePulls::begin`] until the pulled images are flushed.
+/// A record of the images present before the pulls. Exists from [`ImagePulls::begin`] until the
+/// pulled images are flushed.
 const RECORD: &str = "/var/lib/muster-agent-pulls.json";
 
-/// The kernel by itself writes dirty pages only after 30 s.
+/// The interval between flushes. By default the kernel writes dirty pages only after 30 s.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Serialize, Deserialize)]
@@ -37,7 +38,8 @@ pub(super) struct ImagePulls<'a> {
 }
 
 impl Kubeadm {
-    /// Selects the runtime that the cluster file names, or else the first that answers.
+    /// Returns the image pull tracker for the runtime named in the cluster file, or else for the
+    /// first runtime that responds.
     pub(super) async fn image_pulls(&self) -> ImagePulls<'_> {
         let host = self.host.as_ref();
         let socket = match self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty()) {
@@ -82,8 +84,8 @@ impl ImagePulls<'_> {
         }
     }
 
-    /// Flushes at intervals while the kubelet pulls the images of a new Node. A join is not
-    /// repeated at that point, so these cannot be pulled again.
+    /// Flushes periodically while the kubelet pulls a new Node's images. The join is not repeated
+    /// at that point, so these images cannot be pulled again.
     pub(super) async fn keep_flushing(&self) -> Infallible {
         loop {
             tokio::time::sleep(FLUSH_INTERVAL).await;

@@ -1,5 +1,5 @@
-//! The job `inspect`. By itself an agent repeats the preflight checks of a machine that has joined
-//! only when a program or a file of kubeadm's was written. This job runs them now.
+//! The `inspect` job, which runs the preflight checks on demand. Otherwise the agent repeats them
+//! on a joined machine only when a binary or kubeadm file changes.
 
 use super::Kubeadm;
 use crate::executor::Feed;
@@ -7,7 +7,7 @@ use crate::preflight::Standing;
 use crate::report::{Ended, Seen};
 
 impl Kubeadm {
-    /// Runs the preflight checks, and hands their report on.
+    /// Runs the preflight checks and sends the report to `feed`.
     pub(super) async fn inspect(&self, feed: &Feed) -> Ended {
         let report = self.preflight(Standing { joined: true, begun: true }).await;
         let (kubelet, kubeadm, findings) = (&report.kubelet_version, &report.kubeadm_version, report.findings.len());

@@ -21,29 +21,30 @@ use crate::instruction::JobKind;
 use crate::phase::Mode;
 use crate::report::{Ended, Failure, Seen};
 
-/// Slowest success seen: a control plane with one dead etcd member, 247 s. kubeadm's own limits add
-/// up to 23 min.
+/// The timeout of a join step. The slowest observed success took 247 s (a control plane with one
+/// dead etcd member). kubeadm's own timeouts add up to 23 min.
 const JOIN_LIMIT: Duration = Duration::from_secs(30 * 60);
 
-/// How long the local etcd may take to show the promotion that kubeadm reported. It applies its log
-/// within seconds.
+/// How long to wait for the local etcd to confirm the learner promotion that kubeadm reported. etcd
+/// normally applies its log within seconds.
 const VOTE_LIMIT: Duration = Duration::from_secs(60);
 
-/// The polling interval.
+/// The interval between polls of the local etcd.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
-/// Where kubeadm and the kubelet write.
+/// The directories that kubeadm and the kubelet write to.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
 
-/// kubeadm writes this after it has pulled the images and written the certificates.
+/// The manifest that kubeadm writes after pulling the images and writing the certificates.
 const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
 
 /// How often to check whether kubeadm has written a manifest.
 const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Bytes of a failure's message that stay free for the state in which the machine was left.
+/// Bytes of a failure message reserved for describing the cleanup result.
 const OUTCOME_BYTES: usize = 384;
-/// Bytes that the server puts before the message. It truncates the whole at the same limit.
+/// Bytes reserved for the prefix that the server adds to the message before truncating it to the
+/// same limit.
 const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
@@ -69,11 +70,12 @@ impl Kubeadm {
         {
             return Ended::Failed(failure);
         }
-        // The later steps of a join have the kubelet that the first one started.
+        // Later join steps use the kubelet started by the first step, so include its earlier logs.
         let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { EARLIER_MS });
         let pulls = self.image_pulls().await;
         if is_first_call(job) {
-            // The repository is empty if kubeadm must not pull. The runtime names its own sandbox image.
+            // The repository is empty if kubeadm must not pull. The runtime chooses its own sandbox
+            // image.
             let repository = self.requirements().map(|needs| needs.image_repository).unwrap_or_default();
             let is_of_kubernetes = |image: &str| image.starts_with(&repository) || image.contains("/pause:");
             pulls.begin(|image| !repository.is_empty() && is_of_kubernetes(image), feed).await;
@@ -86,8 +88,8 @@ impl Kubeadm {
         match outcome {
             Ok(None) => Ended::Stopped,
             Ok(Some(seen)) => {
-                // The kubelet does not fsync. After a power cut its certificate could be half
-                // written, and by then there is no token to get another.
+                // The kubelet does not fsync. A power loss could truncate its certificate when
+                // there is no longer a token to request another.
                 self.sync_written();
                 if job.kind.ends_join() {
                     kept::forget(self.host.as_ref());
@@ -98,8 +100,9 @@ impl Kubeadm {
         }
     }
 
-    /// Checks that the machine is clean, and copies the files that a reset would delete. kubeadm
-    /// checks too, but by then the payload would have overwritten a member's keys.
+    /// Checks that the machine has no files from an earlier join, and backs up the files that a
+    /// reset would delete. kubeadm's own check comes too late: the payload would already have
+    /// overwritten a member's keys.
     fn begin_join(&self) -> Result<(), Failure> {
         let traces = self.traces();
         if !traces.is_empty() {
@@ -114,7 +117,7 @@ impl Kubeadm {
         })
     }
 
-    /// Runs the step's calls. Returns `None` if the agent is stopping.
+    /// Runs the step's kubeadm commands. Returns `None` if the agent is stopping.
     async fn run_step(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<Option<Seen>, Diagnosis> {
         if (job.kind, job.mode) == (JobKind::JoinWorker, Mode::Remainder) {
             return self.finish_worker(job).await.map(|()| Some(Seen::default()));
@@ -138,8 +141,9 @@ impl Kubeadm {
         self.evidence_of_success(job.kind).await.map(Some)
     }
 
-    /// Does what kubeadm does on a worker after its Node has registered; no phase does only that.
-    /// `kubeadm upgrade node` 1.34 fails if a Node from 1.33 or earlier lacks the annotation.
+    /// Finishes an interrupted worker join whose Node has registered: sets the CRI socket
+    /// annotation and deletes the bootstrap kubeconfig. No kubeadm phase does only this. `kubeadm
+    /// upgrade node` 1.34 fails if a Node from 1.33 or earlier lacks the annotation.
     async fn finish_worker(&self, job: &Job) -> Result<(), Diagnosis> {
         let host = self.host.as_ref();
         let failure = |cause, message| Diagnosis { cause, message, phase: Some("kubelet-start".to_owned()) };
@@ -157,10 +161,13 @@ impl Kubeadm {
         host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))
     }
 
-    /// Flushes the control plane's files and images while kubeadm runs, because kubeadm does not fsync.
-    /// Without its certificates the machine cannot remove its own learner after a power cut, so they
-    /// are flushed first; kubeadm does not wait for that, but needs seconds until it adds the member.
-    /// Without its manifest a voter cannot restart.
+    /// Flushes the control plane's files and images while kubeadm runs, because kubeadm does not
+    /// fsync. Never returns.
+    ///
+    /// Certificates are flushed first, because the machine needs them to remove its own etcd
+    /// learner after a power loss. kubeadm does not wait for the flush, but takes seconds before it
+    /// adds the member. The etcd manifest is flushed next, because a voter cannot restart without
+    /// it.
     async fn sync_before_etcd_starts(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
             let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());
@@ -185,7 +192,7 @@ impl Kubeadm {
         }
     }
 
-    /// Writes the files and builds the arguments of the calls.
+    /// Writes the payload's files and returns the arguments of each kubeadm command to run.
     fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
         self.lay(&job.payload.files)?;
         let resume = job.payload.files.iter().map(|file| &file.path).find(|path| *path == RESUME_CONFIG);
@@ -202,8 +209,8 @@ impl Kubeadm {
         })
     }
 
-    /// Runs `kubeadm config validate` before anything is changed. Only "invalid configuration"
-    /// counts as a failure: a kubeadm without that command validates when it starts.
+    /// Runs `kubeadm config validate` before anything is changed. Only an invalid configuration is
+    /// an error; a kubeadm that lacks this command validates when it starts.
     async fn judge(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
@@ -218,7 +225,7 @@ impl Kubeadm {
         }
     }
 
-    /// After kubeadm reported success for an etcd join, waits until etcd confirms it.
+    /// Waits until the local etcd confirms that it is a voter, if the step added an etcd member.
     async fn evidence_of_success(&self, kind: JobKind) -> Result<Seen, Diagnosis> {
         if !matches!(kind, JobKind::JoinEtcd | JobKind::JoinWhole) || !self.host.exists(membership::MANIFEST) {
             return Ok(Seen::default());
@@ -239,8 +246,8 @@ impl Kubeadm {
         }
     }
 
-    /// Adds the reasons from the logs since `since_ms` to a failure. Then resets the machine,
-    /// unless the step is to be resumed or a reset is not provably safe.
+    /// Builds the failure report with log excerpts since `since_ms`. Resets the machine, unless the
+    /// step can be resumed or a reset is not provably safe.
     async fn clean_up(
         &self,
         job: &Job,
@@ -262,7 +269,7 @@ impl Kubeadm {
         } else {
             self.undo(job, scrubber, feed).await.map_err(|error| error.to_string())
         };
-        // The agent's next run handles what this one could not.
+        // The next agent run finishes the cleanup.
         if outcome.is_err() && job.stop.is_cancelled() {
             return Ended::Stopped;
         }
@@ -272,8 +279,8 @@ impl Kubeadm {
         Ended::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 
-    /// Whether the failed step should run again on the machine as it is. Removing a voter is the
-    /// riskier way, and only needed when the kubelet depends on a bootstrap token that has ended.
+    /// Checks whether a failed step should be resumed without a reset. Removing an etcd voter is
+    /// riskier, and only necessary if the kubelet still depends on an expired bootstrap token.
     async fn is_worth_resuming(&self, job: &Job) -> bool {
         match job.kind {
             JobKind::Init => job.mode == Mode::Remainder,
@@ -284,8 +291,8 @@ impl Kubeadm {
         }
     }
 
-    /// Removes what the agent wrote for a call that changed nothing. That may include CA keys,
-    /// which must not stay on a machine that is not a control plane.
+    /// Deletes the payload's files after kubeadm failed without changing anything. They may include
+    /// CA keys, which must not remain on a machine that is not a control plane.
     fn remove_payload(&self, job: &Job) -> std::io::Result<()> {
         let mut written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
         written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
@@ -296,7 +303,7 @@ impl Kubeadm {
     }
 }
 
-/// Whether this call starts a join on a clean machine.
+/// Checks whether `job` starts a new join rather than continuing one.
 fn is_first_call(job: &Job) -> bool {
     job.kind.begins_join() && job.mode == Mode::Fresh
 }

@@ -1,30 +1,30 @@
-//! Keeps the files that neither kubeadm nor Muster wrote, across `kubeadm reset`.
+//! Preserves user-provided files across `kubeadm reset`.
 //!
-//! A reset empties whole folders (`cmd/phases/reset` of kubeadm). Images bring files there that no
-//! later attempt can do without: the Pod for a virtual IP, the CA of a login service, the client
-//! certificate for an external etcd, the kubelet's registry credentials.
+//! A reset empties whole directories (kubeadm `cmd/phases/reset`). OS images put files there that
+//! later attempts need, such as a virtual IP's static Pod, an OIDC provider's CA, the client
+//! certificate for external etcd, or the kubelet's registry credentials.
 //!
-//! So all that lies there is copied before a join. Right before a reset, what has come since is
-//! added, unless its name is one of kubeadm's. The copies are on disk: if the agent dies during a
-//! reset, its next run puts them back.
+//! The agent backs up those directories before a join. Just before a reset it adds any new files
+//! that do not belong to kubeadm or Muster. The backup is on disk, so if the agent crashes during a
+//! reset, its next run restores the files.
 
 use std::io;
 
 use super::manifests;
 use crate::host::{EntryKind, Host};
 
-/// The copies lie below this folder, each under its own path. Folders keep their permissions.
+/// The root of the backup, which mirrors the original paths and directory permissions.
 const KEPT: &str = "/var/lib/muster-agent-kept/files";
-/// Exists once all that was there before the join is copied.
+/// A marker file that exists once the pre-join backup is complete.
 const IS_WHOLE: &str = "/var/lib/muster-agent-kept/whole";
 const ALL: &str = "/var/lib/muster-agent-kept";
-/// Where earlier agents kept static Pods.
+/// The static Pod backup directory of older agent versions.
 const KEPT_PODS: &str = "/etc/kubernetes/manifests-kept";
 
 const KUBELET: &str = "/var/lib/kubelet";
 pub(super) const PKI: &str = "/etc/kubernetes/pki";
 
-/// The certificates and keys that kubeadm writes, without folder and extension.
+/// The file stems of the certificates and keys that kubeadm writes.
 const OF_KUBEADM: [&str; 10] = [
     "ca",
     "sa",
@@ -38,20 +38,20 @@ const OF_KUBEADM: [&str; 10] = [
     "healthcheck-client",
 ];
 
-/// How the names begin that people give to the kubelet in its own folder.
+/// Name prefixes of user-provided files in the kubelet's directory.
 const FOR_KUBELET: [&str; 4] = ["config.json", ".dockercfg", "seccomp", "credential-provider"];
 
-/// Decides by a path below a folder, and its kind, whether it is copied.
+/// A predicate that selects the entries to back up, by relative path and kind.
 type Wanted<'a> = &'a dyn Fn(&str, EntryKind) -> bool;
 
-/// Copies all that a reset would delete, before a join writes anything.
+/// Backs up everything that a reset would delete. Must run before a join writes any file.
 pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     restore(host)?;
     if host.exists(IS_WHOLE) {
         return Ok(());
     }
     keep_pods(host)?;
-    // What an earlier kubelet wrote would only disturb the next one. Mounts are not emptied.
+    // An earlier kubelet's state would interfere with the next one. A reset does not empty mounts.
     let is_brought = |path: &str, kind| kind != EntryKind::MountPoint && path != "pods" && !path.ends_with("_state");
     keep(host, KUBELET, &is_brought)?;
     keep(host, PKI, &|_, _| true)?;
@@ -59,8 +59,8 @@ pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     host.lay(IS_WHOLE, 0o600, b"")
 }
 
-/// Adds what somebody has brought or changed since the join began. `laid` are the paths that
-/// Muster wrote.
+/// Backs up user files added or changed since the join began. `laid` lists the paths that Muster
+/// wrote.
 pub(super) fn before_reset(host: &dyn Host, laid: &[String]) -> io::Result<()> {
     keep_pods(host)?;
     keep(host, KUBELET, &|path, _| FOR_KUBELET.iter().any(|start| path.starts_with(start)))?;
@@ -69,8 +69,9 @@ pub(super) fn before_reset(host: &dyn Host, laid: &[String]) -> io::Result<()> {
     host.synchronise(&[KEPT])
 }
 
-/// Whether a path among the certificates is kubeadm's, or a copy of one of its keys, such as
-/// `backup/ca.key`, `ca.key.old`, or one that Muster has made. Those must not outlive a reset.
+/// Checks whether `path`, relative to the PKI directory, is a kubeadm file or a copy of one of its
+/// keys (such as `backup/ca.key`, `ca.key.old` or Muster's own copies). These must not survive a
+/// reset.
 fn is_of_kubeadm(path: &str) -> bool {
     let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
     let stem = name.trim_start_matches('.').split('.').next().unwrap_or_default();
@@ -102,7 +103,7 @@ fn keep(host: &dyn Host, folder: &str, wanted: Wanted<'_>) -> io::Result<()> {
     })
 }
 
-/// Puts back each kept file that is missing. The copies stay until [`forget`].
+/// Restores each backed-up file that is missing. The backup remains until [`forget`] is called.
 pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
     for (kept, folder) in [(KEPT, ""), (KEPT_PODS, manifests::MANIFESTS)] {
         walk(host, kept, "", &mut |path, kind| {
@@ -116,15 +117,15 @@ pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
     Ok(())
 }
 
-/// Deletes the copies, once everything is in its place and no reset is to come.
+/// Deletes the backup. Call it once all files are in place and no reset will follow.
 pub(super) fn forget(host: &dyn Host) {
     if let Err(error) = [IS_WHOLE, ALL, KEPT_PODS].into_iter().try_for_each(|path| host.remove_all(path)) {
         tracing::warn!(%error, "the copies in {ALL} could not be removed");
     }
 }
 
-/// Visits all below `folder`, each folder before its content. `visit` gets the path from there on,
-/// and says whether to enter it.
+/// Walks `folder` recursively, visiting each directory before its contents. `visit` receives the
+/// relative path and returns whether to descend.
 fn walk(
     host: &dyn Host,
     folder: &str,

@@ -1,8 +1,8 @@
-//! The client certificate of this machine's kubelet.
+//! Manages the kubelet's client certificate.
 //!
-//! The kubelet keeps it in its own file and prefers that file to any bootstrap token (kubelet
-//! pkg/kubelet/certificate/bootstrap). So a certificate of an earlier cluster, or one that a power
-//! cut left half written, would keep the machine out for ever.
+//! The kubelet prefers its certificate file to any bootstrap token (kubelet
+//! pkg/kubelet/certificate/bootstrap). A certificate from an earlier cluster, or one truncated by a
+//! power loss, would therefore lock the machine out permanently.
 
 use std::io;
 use std::time::Duration;
@@ -22,32 +22,35 @@ use crate::host::Host;
 /// The certificate and key that the kubelet uses, in one file. It may be a symlink.
 pub(super) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
-/// Where the kubelet keeps that file and those before it, named by date.
+/// The directory of the kubelet's current and previous certificates, which are named by date.
 const FOLDER: &str = "/var/lib/kubelet/pki";
 const EARLIER: &str = "kubelet-client-2";
-/// The file there for a certificate that the agent has written.
+/// The file that holds a kubelet certificate written by the agent.
 pub(super) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
 
-/// With this the kubelet asks for a certificate when it has none.
+/// The kubeconfig that the kubelet uses to request its first certificate.
 pub(super) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 
-/// Whether the file is there and useless, so that the kubelet can't start.
+/// Checks whether the certificate file exists but is invalid, which prevents the kubelet from
+/// starting.
 pub(super) fn is_broken(host: &dyn Host) -> bool {
     host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| is_whole(&pem))
 }
 
-/// Whether the kubelet has a kubeconfig and a certificate, and so needs no bootstrap token.
+/// Checks whether the kubelet has a kubeconfig and a certificate, and so needs no bootstrap token.
 pub(super) fn is_in_use(host: &dyn Host) -> bool {
     host.exists("/etc/kubernetes/kubelet.conf") && host.exists(CURRENT) && !is_broken(host)
 }
 
-/// The certificate, if it has run out. The kubelet then can't ask for another one.
+/// Returns the kubelet's certificate if it has expired. The kubelet cannot renew an expired
+/// certificate.
 pub(super) fn run_out(host: &dyn Host) -> Option<Parsed> {
     Parsed::of(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
 }
 
-/// Makes [`CURRENT`] a link if it is a plain file. The kubelet starts with a plain file, but never
-/// replaces one: "expected … to be a symlink" (client-go util/certificate/certificate_store.go).
+/// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet starts with a regular file
+/// but cannot rotate it: "expected … to be a symlink" (client-go
+/// util/certificate/certificate_store.go).
 pub(super) fn let_rotate(host: &dyn Host) -> io::Result<()> {
     host.turn_into_link(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
 }
@@ -56,9 +59,11 @@ fn is_whole(pem: &[u8]) -> bool {
     CertificateDer::from_pem_slice(pem).is_ok() && PrivateKeyDer::from_pem_slice(pem).is_ok()
 }
 
-/// Repairs a certificate that a power cut broke, if that is possible here: the previous certificate
-/// is still valid for weeks, and a kubelet with a bootstrap token needs none. Returns what was
-/// done.
+/// Repairs a certificate file damaged by a power loss, and returns a description of the repair, if
+/// any.
+///
+/// Restores the previous certificate, which normally stays valid for weeks. If there is none but
+/// the kubelet has a bootstrap token, deletes the file.
 pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
     if !is_broken(host) {
         return Ok(None);
@@ -84,14 +89,14 @@ pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
 /// The bytes in one line of 64 base64 characters (RFC 7468).
 const PEM_LINE_BYTES: usize = 48;
 
-/// Where kubeadm writes a temporary kubeconfig. /run is in memory.
+/// The directory in which kubeadm writes a temporary kubeconfig. `/run` is a tmpfs.
 const MADE_IN: &str = "/run/muster";
-/// The time limit for kubeadm to sign one certificate.
+/// The timeout for kubeadm to sign one certificate.
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl Kubeadm {
-    /// Generates the kubelet's key, has a server certify it, and writes both. The kubelet then
-    /// submits no CSR, so the join no longer depends on Muster.
+    /// Generates the kubelet's key, requests a certificate from a Muster server, and writes both.
+    /// The kubelet then submits no CSR, so the rest of the join does not depend on Muster.
     pub(super) async fn request_kubelet_certificate(&self, job: &Job, feed: &Feed) -> Result<(), Diagnosis> {
         let failure = |cause, why: &dyn std::fmt::Display| Diagnosis {
             cause,
@@ -115,18 +120,19 @@ impl Kubeadm {
         written.map_err(|error| failure(Cause::FilesNotWritten, &format!("cannot write {CURRENT}: {error}")))
     }
 
-    /// Gives a cluster's first kubelet its certificate in advance. Otherwise the kubelet would
-    /// request one as soon as the API server answers, with two problems. While `kubeadm init` runs,
-    /// the cluster approves that request by itself, whoever should approve. And if nobody approves
-    /// it in time, kubeadm leaves a kubelet.conf whose certificate is never renewed, so the kubelet
-    /// fails after a year.
+    /// Issues the certificate of a cluster's first kubelet before `kubeadm init` runs.
+    ///
+    /// Otherwise the kubelet would submit a CSR as soon as the API server is up, which has two
+    /// problems. During init, the cluster auto-approves the CSR regardless of the configured
+    /// approver. And if the CSR is not approved in time, kubeadm leaves a `kubelet.conf` whose
+    /// certificate is never renewed, so the kubelet fails after a year.
     pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) {
         if let Some(config) = &job.payload.config_path {
             self.certify_kubelet_by(config, job, scrubber, feed).await;
         }
     }
 
-    /// Has kubeadm sign a certificate for the kubelet with this machine's `ca.key`.
+    /// Runs kubeadm to sign a kubelet certificate with this machine's `ca.key`, and installs it.
     pub(super) async fn certify_kubelet_by(&self, config: &str, job: &Job, scrubber: &Scrubber, feed: &Feed) {
         let host = self.host.as_ref();
         let arguments = ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", MADE_IN];
@@ -136,7 +142,8 @@ impl Kubeadm {
         let made = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| of_kubeconfig(&yaml));
         let laid = match made {
             Some(pem) if end == CallEnd::Done => host.lay(CURRENT, 0o600, &pem).and_then(|()| let_rotate(host)),
-            // For example with an external CA. kubeadm's usual way then applies.
+            // Signing can fail, for example with an external CA. kubeadm's default flow then
+            // applies.
             _ => Ok(()),
         };
         if let Err(error) = host.remove(&path).and(laid) {
@@ -162,7 +169,7 @@ struct Login {
     client_key_data: String,
 }
 
-/// The kubelet's PEM file, from a kubeconfig with embedded certificate and key; else `None`.
+/// Extracts the embedded client certificate and key from a kubeconfig, as one PEM file.
 fn of_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let config: Kubeconfig = serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()?;
     let Login { client_certificate_data, client_key_data } = config.users.into_iter().next()?.user;

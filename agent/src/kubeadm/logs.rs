@@ -1,6 +1,5 @@
-//! The lines that a person would look for on the machine after a failure. kubeadm says only that
-//! something is not healthy; the reason is in the log of the kubelet, of a static Pod or of the
-//! container runtime.
+//! Extracts the relevant log lines after a failure. kubeadm reports only that a component is
+//! unhealthy; the cause is in the log of the kubelet, a static Pod or the container runtime.
 
 use std::cmp::Reverse;
 
@@ -10,28 +9,29 @@ use crate::executor::Feed;
 use crate::host::{Host, Tail};
 use crate::report::{MESSAGE_BYTES_MAX, clip};
 
-/// Where the kubelet has the runtime write the logs of containers.
+/// The directory of container logs.
 const POD_LOGS: &str = "/var/log/pods";
 /// The systemd units of container runtimes, which are also the names of their log files.
 const RUNTIMES: [&str; 3] = ["containerd", "crio", "cri-docker"];
 
-/// Lines that are asked of the journal. A kubelet that restarts writes about a hundred each time.
+/// The number of journal lines to read. Each kubelet restart writes about 100.
 const JOURNAL_LINES: &str = "400";
-/// Lines of each log that go into the node's log on the server.
+/// The number of lines from each log that are sent to the server.
 const LINES_SENT: usize = 15;
-/// Logs that are named in one message, and the bytes for each.
+/// The maximum number of logs quoted in one message.
 const REASONS_MAX: usize = 3;
 const REASON_BYTES_MAX: usize = 480;
-/// Containers whose logs are sent. A control plane has four, and a few for its address.
+/// The maximum number of container logs to send. A control plane has 4 containers, plus a few for
+/// its virtual IP.
 const CONTAINERS_MAX: usize = 8;
-/// A log is of an earlier life if nothing was written to it for this long before the call.
+/// A log is ignored as stale if its last write was more than this long before the command started.
 const STALE_MS: u64 = 60_000;
-/// The longest that the kubelet waits before it restarts a container.
+/// The kubelet's maximum container restart backoff.
 const RESTART_BACKOFF_MAX_MS: u64 = 5 * 60_000;
-/// The most bytes that are quoted of a crashing container's error.
+/// The maximum length of the quoted error of a crashing container.
 const CRASH_BYTES_MAX: usize = 300;
 
-/// Words with which a program says why it ends, or systemd why it could not start it.
+/// Substrings of fatal errors, including systemd's errors for a service that cannot start.
 const FATAL: &[&str] = &[
     "command failed",
     "Failed to start ContainerManager",
@@ -49,7 +49,7 @@ const FATAL: &[&str] = &[
     "microarchitecture support",
     "CPU does not support",
 ];
-/// Words of errors that a healthy machine has too.
+/// Substrings of harmless errors that also occur on healthy machines.
 const USUAL: &[&str] = &[
     "devmapper not configured",
     "no OpenTelemetry endpoint",
@@ -58,9 +58,9 @@ const USUAL: &[&str] = &[
     "failed to get summary stats",
     "Unable to read config path",
 ];
-/// Words of warnings that are often the only sign of the cause.
+/// Substrings of warnings that are often the only sign of the root cause.
 const WARNED: &[&str] = &["bad certificate", "cluster ID mismatch", "slow fdatasync", "unable to transform key"];
-/// Words with which a program that goes on says why a Pod does not start, or a node does not join.
+/// Substrings of non-fatal errors that explain why a Pod does not start or a node does not join.
 const SERIOUS: &[&str] = &[
     "Failed to create sandbox",
     "RunPodSandbox",
@@ -75,7 +75,7 @@ const SERIOUS: &[&str] = &[
     "no space left on device",
 ];
 
-/// How much a line explains.
+/// How likely a log line is to explain a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
     Other,
@@ -87,9 +87,9 @@ enum Weight {
 fn weight(line: &str) -> Weight {
     let has = |words: &[&str]| words.iter().any(|word| line.contains(word));
     let begins = |words: &[&str]| words.iter().any(|word| line.starts_with(word));
-    // Every kubelet says so until kubeadm has written that file.
+    // Every kubelet logs this until kubeadm has written the file.
     let is_early = line.contains("/var/lib/kubelet/config.yaml") && line.contains("no such file");
-    // It follows from another error, or passes as soon as the API server runs.
+    // These are symptoms of another error, or stop once the API server is up.
     let is_effect = has(&["CrashLoopBackOff", "connect: connection refused"]);
     match klog(line).map(|(level, _)| level) {
         _ if is_early || has(USUAL) => Weight::Other,
@@ -105,14 +105,14 @@ fn weight(line: &str) -> Weight {
     }
 }
 
-/// The level and the text of a line such as `E1223 10:00:00.000001 4242 run.go:72] text`.
+/// Parses the level and text of a klog line such as `E1223 10:00:00.000001 4242 run.go:72] text`.
 fn klog(line: &str) -> Option<(char, &str)> {
     let level = line.chars().next().filter(|level| "IWEF".contains(*level))?;
     let (head, text) = line.split_once("] ")?;
     head.get(1..5)?.bytes().all(|digit| digit.is_ascii_digit()).then_some((level, text))
 }
 
-/// The end of one program's log, scrubbed.
+/// The redacted tail of one component's log.
 struct Log {
     name: String,
     lines: Vec<String>,
@@ -124,12 +124,13 @@ impl Log {
         Self { name: name.to_owned(), lines: lines.map(|line| scrubber.foreign_line(&line)).collect() }
     }
 
-    /// The last of the lines that explain most, and its index.
+    /// Returns the severity and index of the last of the most severe lines.
     fn best(&self) -> Option<(Weight, usize)> {
         self.lines.iter().enumerate().map(|(at, line)| (weight(line), at)).max()
     }
 
-    /// That line without its time, so that the same error reads the same; `None` without an error.
+    /// Returns the most severe error line, or `None` if there is none. The timestamp is removed so
+    /// that repeats of an error are identical.
     fn error_line(&self) -> Option<(Weight, &str)> {
         let (weight, at) = self.best().filter(|(weight, _)| *weight > Weight::Other)?;
         let line = self.lines[at].as_str();
@@ -138,13 +139,13 @@ impl Log {
         Some((weight, text))
     }
 
-    /// Returns the error line after the program's name.
+    /// Returns the most severe error line, truncated and prefixed with the component's name.
     fn reason(&self) -> Option<(Weight, String)> {
         self.error_line()
             .map(|(weight, text)| (weight, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
     }
 
-    /// Sends its last lines, and before them the best one if that is not among them.
+    /// Sends the last lines of the log to `feed`, preceded by the most severe line if it is older.
     fn send(&self, feed: &Feed) {
         let first = self.lines.len().saturating_sub(LINES_SENT);
         let best = self.best().map(|(_, at)| at).filter(|at| *at < first);
@@ -154,7 +155,7 @@ impl Log {
     }
 }
 
-/// Cuts the middle out of a long line: Go's errors have their cause at the end.
+/// Shortens `text` to `bytes_max` by removing the middle, because Go errors end with their cause.
 fn shortened(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
         return text.to_owned();
@@ -163,7 +164,7 @@ fn shortened(text: &str, bytes_max: usize) -> String {
     format!("{} … {}", clip(text, bytes_max / 3 - 5), &text[from.unwrap_or(text.len())..])
 }
 
-/// The log of a service since `since_ms`: from the journal, or from its file where there is none.
+/// Reads a service's log since `since_ms` from the journal, falling back to its log file.
 async fn of_service(host: &dyn Host, unit: &str, since_ms: u64, scrubber: &Scrubber) -> Log {
     let since = format!("--since=@{}", since_ms / 1000);
     let arguments = ["-u", unit, "-n", JOURNAL_LINES, &since, "-o", "cat", "--no-pager", "--quiet"];
@@ -180,16 +181,16 @@ fn fresh(host: &dyn Host, path: &str, since_ms: u64) -> Option<Tail> {
     host.tail(path).ok().filter(|tail| tail.written_ms.saturating_add(STALE_MS) >= since_ms)
 }
 
-/// Removes the time, stream and tag with which the runtime starts each line of a container's log.
+/// Strips the CRI log prefix (timestamp, stream and tag) from a container log line.
 fn without_cri_prefix(line: &str) -> String {
     line.splitn(4, ' ').nth(3).unwrap_or(line).to_owned()
 }
 
-/// What the log shows of a static Pod's container that has been restarted and ran recently.
+/// A log summary for a static Pod's container that has restarted recently.
 pub(super) struct Restarts {
     /// Whether one of the last two runs ended with a fatal error.
     pub(super) is_fatal: bool,
-    /// The last of its most serious error lines, scrubbed.
+    /// The last of the most severe error lines, redacted.
     pub(super) error: Option<String>,
 }
 
@@ -220,8 +221,8 @@ pub(super) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
     Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(text, CRASH_BYTES_MAX)) })
 }
 
-/// The logs of the containers of kube-system that have an error. Other namespaces belong to the
-/// cluster's users.
+/// Returns the logs of `kube-system` containers that contain an error. Other namespaces hold user
+/// workloads and are not read.
 fn of_containers(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log> {
     let names = |dir: &str| host.entries(dir).unwrap_or_default().into_iter().map(|entry| entry.name);
     let mut logs = Vec::new();
@@ -231,13 +232,13 @@ fn of_containers(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log
             let runs = names(&dir).filter(|name| name.ends_with(".log"));
             let mut runs: Vec<Tail> = runs.filter_map(|name| fresh(host, &format!("{dir}/{name}"), since_ms)).collect();
             runs.sort_by_key(|run| run.written_ms);
-            // The newest run may have only just begun, so the one before it counts too.
+            // The newest run may have only just started, so include the previous one.
             let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|run| &run.lines);
             logs.push(Log::new(&container, lines.map(|line| without_cri_prefix(line)), scrubber));
         }
     }
     logs.retain(|log| log.reason().is_some());
-    // The API server fails without etcd, and the others without the API server.
+    // Sort by dependency: the API server needs etcd, and the others need the API server.
     logs.sort_by_key(|log| {
         (Reverse(log.best().map(|(weight, _)| weight)), log.name != "etcd", log.name != "kube-apiserver")
     });
@@ -245,8 +246,8 @@ fn of_containers(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log
     logs
 }
 
-/// Sends the end of each log that was written since `since_ms`, and returns `message` followed by
-/// the lines that explain most. `room` bytes of a failure's message stay free.
+/// Returns `message` with the most relevant log errors since `since_ms` appended, and sends each
+/// log's tail to `feed`. Leaves `room` bytes of the message size limit free.
 pub(super) async fn explain(
     host: &dyn Host,
     (message, room): (&str, usize),
@@ -266,12 +267,13 @@ pub(super) async fn explain(
     clip(message, MESSAGE_BYTES_MAX.saturating_sub(told.len() + room)) + &told
 }
 
-/// `; log of kubelet: …` with its last error of the past ten minutes, or nothing.
+/// Returns `; log of kubelet: …` with the kubelet's last fatal error of the past 10 minutes, or an
+/// empty string.
 pub(super) async fn last_of_kubelet(host: &dyn Host) -> String {
     last_of(host, &["kubelet"], host.unix_ms().saturating_sub(10 * 60_000)).await
 }
 
-/// The same for the container runtime, whenever that was.
+/// Returns `; log of RUNTIME: …` with the container runtime's last fatal error, or an empty string.
 pub(super) async fn last_of_runtime(host: &dyn Host) -> String {
     last_of(host, &RUNTIMES, 0).await
 }
@@ -279,7 +281,7 @@ pub(super) async fn last_of_runtime(host: &dyn Host) -> String {
 async fn last_of(host: &dyn Host, units: &[&str], since_ms: u64) -> String {
     for unit in units {
         let log = of_service(host, unit, since_ms, &Scrubber::default()).await;
-        // Lesser errors change all the time, and each change would be a new report.
+        // Lesser errors change constantly, and each change would trigger a new report.
         if let Some((Weight::Fatal, reason)) = log.reason() {
             return format!("; log of {reason}");
         }

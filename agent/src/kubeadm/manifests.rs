@@ -1,22 +1,22 @@
-//! The folder where the kubelet looks for static Pods.
+//! Inspects the kubelet's static Pod directory.
 //!
 //! The kubelet runs every file there whose name does not begin with a dot, whatever its extension
-//! (kubelet pkg/kubelet/config/file.go). Of two files for one Pod it silently runs only one. So a
-//! copy such as `etcd.yaml.bak` can override what kubeadm has just written.
+//! (kubelet pkg/kubelet/config/file.go). If two files define the same Pod, it silently runs only
+//! one. A copy such as `etcd.yaml.bak` can therefore override kubeadm's manifest.
 
 use serde::Deserialize;
 
 use crate::host::Host;
 
-/// Where the kubelet looks for static Pods.
+/// The kubelet's static Pod directory.
 pub(super) const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
-/// Pods that kubeadm makes (kubeadm constants.go).
+/// The static Pods that kubeadm creates (kubeadm constants.go).
 const OF_KUBEADM: &[&str] = &["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
-/// Their namespace.
+/// The namespace of kubeadm's static Pods.
 const NAMESPACE: &str = "kube-system";
 
-/// A Pod, or a list of them: the kubelet takes both.
+/// A Pod or a Pod list; the kubelet accepts both.
 #[derive(Deserialize)]
 struct Manifest {
     #[serde(default)]
@@ -39,15 +39,15 @@ impl Manifest {
     }
 }
 
-/// Whether the kubelet would run that file as one of kubeadm's own Pods.
+/// Checks whether the kubelet would run this file as one of kubeadm's static Pods.
 fn is_kubeadms(name: &str, content: &[u8]) -> bool {
     let manifests = std::str::from_utf8(content).ok().and_then(|text| serde_saphyr::from_multiple(text).ok());
     let is_own_file = name.strip_suffix(".yaml").is_some_and(|stem| OF_KUBEADM.contains(&stem));
     is_own_file || !name.starts_with('.') && manifests.iter().flatten().any(Manifest::is_kubeadms)
 }
 
-/// Paths of the files that the kubelet runs as kubeadm's Pods: what kubeadm wrote, and copies of
-/// it. An unreadable file counts, too.
+/// Returns the paths of all manifests that define one of kubeadm's Pods, including copies.
+/// Unreadable files are included too.
 pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
     let Ok(mut names) = host.files(MANIFESTS) else { return vec![MANIFESTS.to_owned()] };
     names.sort_unstable();
@@ -56,8 +56,8 @@ pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
     names.iter().map(path).collect()
 }
 
-/// The manifests among `paths` that kubeadm did not write. The kubelet may run them instead of
-/// kubeadm's.
+/// Returns the manifests among `paths` that kubeadm did not write. The kubelet may run them instead
+/// of kubeadm's.
 pub(super) fn copies(paths: &[String]) -> Vec<String> {
     let is_own = |path: &&String| OF_KUBEADM.iter().any(|pod| **path == format!("{MANIFESTS}/{pod}.yaml"));
     paths.iter().filter(|path| path.starts_with(MANIFESTS) && !is_own(path)).cloned().collect()

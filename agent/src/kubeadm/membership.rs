@@ -1,4 +1,4 @@
-//! Finds this machine's etcd member: in local files, and in the member list of the other members.
+//! Identifies this machine's etcd member from local files and from other members' member lists.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -7,24 +7,24 @@ use super::preflight::ETCD_DIR;
 use super::{Kubeadm, manifests};
 use crate::report::{EtcdMember, EtcdMembers};
 
-/// The static Pod of a stacked etcd.
+/// The manifest of the local (stacked) etcd.
 pub(super) const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
 
-/// The ports that kubeadm gives a stacked etcd (kubeadm `constants.go`).
+/// kubeadm's ports for stacked etcd (kubeadm `constants.go`).
 const CLIENT_PORT: u16 = 2379;
 const PEER_PORT: u16 = 2380;
 
 /// This machine's etcd member, as local files describe it.
 pub(super) struct LocalMember {
     manifest: Option<String>,
-    /// Every directory that may be its `--data-dir`.
+    /// All candidates for the member's `--data-dir`.
     pub(super) data_dirs: BTreeSet<String>,
-    /// Whether one of them holds etcd data.
+    /// Whether any of `data_dirs` contains etcd data.
     pub(super) has_data: bool,
 }
 
 impl LocalMember {
-    /// Whether etcd has run on this machine, or would start.
+    /// Checks whether this machine has an etcd manifest or etcd data.
     pub(super) const fn exists(&self) -> bool {
         self.manifest.is_some() || self.has_data
     }
@@ -37,13 +37,13 @@ impl LocalMember {
 
 /// The result of a linearizable member list, served by another member.
 pub(super) struct Listing {
-    /// `HOST:PORT` of the member that answered.
+    /// `HOST:PORT` of the member that responded.
     pub(super) endpoint: String,
     /// This machine's member, if it is listed.
     pub(super) own: Option<EtcdMember>,
 }
 
-/// Why this machine's membership is unknown.
+/// The reason why this machine's etcd membership could not be determined.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MembershipError {
     #[error("this machine has etcd data, but no manifest that names its member")]
@@ -74,8 +74,8 @@ impl Kubeadm {
         self.host.etcd_members(true).await.ok().filter(EtcdMembers::self_votes)
     }
 
-    /// Asks the other members whether `local` is a member. The local etcd cannot answer that: it
-    /// does not serve the member list as a learner, and exits once it is removed.
+    /// Queries the other etcd members to find out whether `local` is a member. The local etcd
+    /// cannot be used: a learner does not serve the member list, and a removed member exits.
     pub(super) async fn list_through_peer(&self, local: &LocalMember) -> Result<Listing, MembershipError> {
         let needs = self.requirements().unwrap_or_default();
         let cached = self.host.etcd_members(false).await.ok();
@@ -83,7 +83,7 @@ impl Kubeadm {
         let cached = cached.map(|list| list.members).unwrap_or_default();
         let advertised = needs.api_address.parse::<IpAddr>().ok();
         let advertised = advertised.map(|ip| format!("https://{}", SocketAddr::new(ip, PEER_PORT)));
-        // The manifest wins: the cluster file may have changed since it was written.
+        // Prefer the manifest: the cluster file may have changed since it was written.
         let mut own_urls: BTreeSet<&str> = local.flag("initial-advertise-peer-urls").collect();
         if own_urls.is_empty() {
             own_urls.extend(advertised.as_deref());

@@ -1,10 +1,10 @@
-//! Reads kubeadm's phases off its output.
+//! Parses phase names from kubeadm's output.
 
-/// Bracketed prefixes that are not phases, but remarks within a phase.
+/// Bracketed prefixes that mark messages within a phase rather than a new phase.
 const REMARKS: &[&str] = &["patches", "kubelet", "kubelet-check", "control-plane-check", "apiclient", "init"];
 
-/// The phase that kubeadm enters with this line, e.g. `etcd` in
-/// `[etcd] Creating static Pod manifest for "etcd"`.
+/// Returns the phase named by a line of kubeadm's output, such as `etcd` for `[etcd] Creating
+/// static Pod manifest for "etcd"`.
 pub fn phase_of(line: &str) -> Option<&str> {
     let (word, rest) = line.strip_prefix('[')?.split_once(']')?;
     let named = (2..=32).contains(&word.len()) && word.bytes().all(|c| c.is_ascii_lowercase() || c == b'-');
@@ -27,12 +27,12 @@ mod tests {
     }
 
     #[test]
-    fn the_phases_of_a_recorded_worker_join_are_read() {
+    fn worker_join_phases_are_parsed() {
         assert_eq!(phases("ok-join-config-file.out"), ["preflight", "kubelet-start"]);
     }
 
     #[test]
-    fn the_phases_of_a_recorded_control_plane_join_are_read_in_order() {
+    fn control_plane_join_phases_are_parsed_in_order() {
         assert_eq!(
             phases("ok-control-plane-rejoin-after-member-removed.out"),
             [
@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_that_name_no_phase_are_passed_over() {
+    fn lines_without_phase_are_ignored() {
         for line in ["", "[", "[]", "[ERROR Port-10250]: taken", "I1122 [preflight] x", "[kubelet-check] y", "[a b] c"]
         {
             assert_eq!(phase_of(line), None, "{line}");

@@ -1,8 +1,8 @@
-//! kubeadm's patches, after an upgrade that was not given `--patches`.
+//! Reapplies kubeadm patches after an upgrade that was run without `--patches`.
 //!
-//! They are applied to a file as it is. A second `kubeadm upgrade` would also undo a user's later
-//! edits, and might upgrade the machine. Only strategic merge patches of static Pods need kubectl,
-//! which knows the merge keys. Patches may hold secrets, so no error quotes them.
+//! Patches are applied to the current files. Rerunning `kubeadm upgrade` instead would undo later
+//! manual edits and might upgrade the machine. Only strategic merge patches of static Pods need
+//! kubectl, for the merge keys. Patches may contain secrets, so errors never quote them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,26 +14,26 @@ use zeroize::Zeroizing;
 use super::changes::KUBELET_CONFIG;
 use crate::host::{Call, Host, LINE_BYTES_MAX};
 
-/// The target of patches for the kubelet's settings.
+/// The patch target for the kubelet configuration.
 pub(super) const KUBELET: &str = "kubeletconfiguration";
-/// The targets that are files of a machine (kubeadm util/patches).
+/// The patch targets that are files on a node (kubeadm util/patches).
 pub(super) const TARGETS: [&str; 5] = [KUBELET, "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 
-/// Where kubectl reads one patch. /run is kept in memory.
+/// The temporary file from which kubectl reads a patch. `/run` is a tmpfs.
 const PATCH: &str = "/run/muster/patch.yaml";
-/// kubectl asks no server here.
+/// The timeout for `kubectl patch --local`, which contacts no server.
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// The path of a target's file.
+/// Returns the path of the file that `target` patches.
 pub(super) fn path(target: &str) -> String {
     if target == KUBELET { KUBELET_CONFIG.to_owned() } else { format!("/etc/kubernetes/manifests/{target}.yaml") }
 }
 
-/// The content that a target has with the patches of `dir`, if an upgrade has taken from it
-/// something that they set. `backups` are the folders with what upgrades have replaced.
+/// Returns the content of `target` with the patches in `dir` reapplied, or `None` if no upgrade has
+/// reverted a patched value. `backups` lists kubeadm's upgrade backup directories.
 ///
 /// # Errors
-/// A sentence that names the file which can't be read or applied.
+/// Returns a message naming the file that cannot be read or applied.
 pub(super) async fn restored(
     host: &dyn Host,
     dir: &str,
@@ -55,7 +55,7 @@ pub(super) async fn restored(
             };
             match next {
                 Some(next) => patched = next,
-                // Such a patch fails where it is in effect already, if it removes something.
+                // A JSON patch that removes a value fails if it has already been applied.
                 None if kind == "json" => {}
                 None => return Err(format!("cannot apply {dir}/{name} to {}", path(target))),
             }
@@ -64,7 +64,7 @@ pub(super) async fn restored(
     Ok(before.iter().any(|before| is_lost(&parse(before), &parse(&now), &parse(&patched))).then_some(patched))
 }
 
-/// The content of a file.
+/// Reads a file as text, into a buffer that is zeroed on drop.
 pub(super) fn read(host: &dyn Host, path: &str) -> Result<Zeroizing<String>, String> {
     let content = Zeroizing::new(host.read(path).map_err(|error| format!("cannot read {path}: {error}"))?);
     Ok(Zeroizing::new(String::from_utf8_lossy(&content).into_owned()))
@@ -74,8 +74,8 @@ fn parse(yaml: &str) -> Value {
     serde_saphyr::from_str(yaml).unwrap_or_default()
 }
 
-/// The type of the patches in a file named `target[suffix][+type].extension`, if they are for that
-/// target.
+/// Returns the patch type of a file named `target[suffix][+type].extension`, or `None` if it is not
+/// a patch for `target`.
 fn kind_of<'a>(name: &'a str, target: &str) -> Option<&'a str> {
     let stem = name.strip_suffix(".yaml").or_else(|| name.strip_suffix(".json"))?;
     match stem.strip_prefix(target)?.split_once('+').map_or("strategic", |(_, kind)| kind) {
@@ -91,7 +91,8 @@ pub(super) fn lack_kubectl(host: &dyn Host, dir: &str) -> bool {
     !host.has_program("kubectl") && host.files(dir).unwrap_or_default().iter().any(is_strategic)
 }
 
-/// Applies a JSON patch (RFC 6902) or a merge patch (RFC 7386); `None` if it does not apply.
+/// Applies a JSON patch (RFC 6902) or a merge patch (RFC 7386). Returns `None` if the patch does
+/// not apply.
 fn apply(object: &str, kind: &str, patch: &str) -> Option<Zeroizing<String>> {
     let mut object = parse(object);
     object.as_object()?;
@@ -103,7 +104,7 @@ fn apply(object: &str, kind: &str, patch: &str) -> Option<Zeroizing<String>> {
     serde_saphyr::to_string(object.as_object()?).ok().map(Zeroizing::new)
 }
 
-/// Applies a strategic merge patch with kubectl; `None` if kubectl refuses it.
+/// Applies a strategic merge patch with kubectl. Returns `None` if kubectl rejects it.
 async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<Option<Zeroizing<String>>, String> {
     host.lay(PATCH, 0o600, patch.as_bytes()).map_err(|error| format!("cannot write {PATCH}: {error}"))?;
     let arguments = ["patch", "--local", "-f", "-", "--type", "strategic", "--patch-file", PATCH, "-o", "yaml"];
@@ -112,14 +113,17 @@ async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<O
     let output = host.run(call, &mut |_| {}).await;
     host.remove(PATCH).map_err(|error| format!("cannot remove {PATCH}: {error}"))?;
     let output = output.map_err(|error| format!("kubectl could not be run: {error}"))?;
-    // A longer line arrives in pieces.
+    // Longer lines are split by the output reader.
     let is_whole = output.stdout.iter().all(|line| line.len() < LINE_BYTES_MAX - 1);
     let text = Zeroizing::new(output.stdout.join("\n") + "\n");
     Ok((output.succeeded() && is_whole && parse(&text).is_object()).then_some(text))
 }
 
-/// Whether the patches change a value that the upgrade has changed too. That they change something
-/// is not enough: kubeadm writes `0.5` as `500m`, and a JSON patch does its work again each time.
+/// Checks whether the upgrade reverted a patch: the patches change a value that the upgrade also
+/// changed.
+///
+/// A difference after patching is not enough, because kubeadm normalises `0.5` to `500m` and JSON
+/// patches are not idempotent.
 fn is_lost(before: &Value, now: &Value, patched: &Value) -> bool {
     let [before, now, patched] = [before, now, patched].map(|object| {
         let mut all = BTreeMap::new();
@@ -130,7 +134,7 @@ fn is_lost(before: &Value, now: &Value, patched: &Value) -> bool {
     places.into_iter().any(|at| patched.get(at) != now.get(at) && before.get(at) != now.get(at))
 }
 
-/// All plain values by their places. The order in a list does not count.
+/// Collects all scalar values in `value` by path, ignoring list order.
 fn flatten<'a>(value: &'a Value, at: String, all: &mut BTreeMap<String, &'a Value>) {
     match value {
         Value::Object(fields) => fields.iter().for_each(|(key, value)| flatten(value, format!("{at}/{key}"), all)),
@@ -153,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_patch_is_lost_only_if_the_upgrade_has_changed_what_it_sets() {
+    fn patch_is_lost_only_if_upgrade_changed_patched_value() {
         let before = mk_pod("1", "500m", &["a", "--own"]);
         let without = mk_pod("2", "250m", &["a"]);
         assert!(is_lost(&before, &without, &mk_pod("2", "0.5", &["a"])));
@@ -194,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_of_a_file_says_target_and_type() {
+    fn patch_file_name_determines_target_and_type() {
         for (name, target, kind) in [
             ("etcd.yaml", "etcd", Some("strategic")),
             ("kube-apiserver1+json.json", "kube-apiserver", Some("json")),

@@ -1,4 +1,4 @@
-//! Checks that a machine has what kubeadm will need.
+//! Preflight checks: verifies that a machine meets kubeadm's requirements.
 
 mod machine;
 mod network;
@@ -19,34 +19,34 @@ use crate::preflight::{Finding, NOT_CHECKED, Preflight, Requirements, Standing, 
 pub(super) use machine::ETCD_DIR;
 pub(super) use runtime::answering;
 
-/// Ports of a control plane and a kubelet.
+/// The default ports of the control plane and the kubelet.
 const PORTS: &[u16] = &[2379, 2380, 6443, 10250, 10257, 10259];
 
 /// The arguments with which kubeadm prints its version.
 const KUBEADM_VERSION: &[&str] = &["version", "-o", "short"];
 
-/// Where a kubelet takes device plugins. No setting moves it (`KubeletSocket` in
+/// The kubelet's device plugin socket. Its path is not configurable (`KubeletSocket` in
 /// k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1).
 pub(super) const KUBELET_SOCKET: &str = "/var/lib/kubelet/device-plugins/kubelet.sock";
-/// The usual port of a kubelet's API.
+/// The default port of the kubelet's API.
 const KUBELET_PORT: u16 = 10250;
 
-/// Programs that print their version do so at once.
+/// The timeout for quick commands, such as printing a version.
 const LIMIT: Duration = Duration::from_secs(20);
 
 impl Kubeadm {
-    /// Whether anything is left of a join, for a machine that has joined.
+    /// Checks whether the machine has any files from a kubeadm init or join.
     pub fn is_member(&self) -> bool {
         !self.traces().is_empty()
     }
 
-    /// Whether this is a member whose kubelet does not run. It starts no program, and asks for the
-    /// port only if the socket does not answer.
+    /// Checks whether this machine has joined but its kubelet is not running. Spawns no process,
+    /// and probes the kubelet's port only if its socket does not respond.
     pub async fn lacks_kubelet(&self) -> bool {
         !self.host.answers(KUBELET_SOCKET).await && self.is_member() && !self.host.port_in_use(KUBELET_PORT)
     }
 
-    /// Inspects the machine.
+    /// Runs the preflight checks and returns the report.
     pub async fn preflight(&self, standing: Standing) -> Preflight {
         let _alone = self.checking.lock().await;
         let host = self.host.as_ref();
@@ -58,7 +58,7 @@ impl Kubeadm {
             kubelet_version: last_word(&first_line(host, "kubelet", &["--version"]).await),
             kubectl_version: last_word(&first_line(host, "kubectl", &["version", "--client"]).await),
             kernel: read(host, "/proc/sys/kernel/osrelease"),
-            // The first line is the heading.
+            // The first line is the header.
             swap_on: read(host, "/proc/swaps").lines().count() > 1,
             ports_in_use: PORTS.iter().copied().chain(own_port).filter(|port| host.port_in_use(*port)).collect(),
             leftovers: self.traces(),
@@ -99,13 +99,13 @@ impl Kubeadm {
             down.message += &logs::last_of_kubelet(host).await;
             report.findings.push(down);
         }
-        // Last, because the server compares it with its own clock.
+        // Set last, because the server compares it with its own clock.
         report.agent_unix_ms = host.unix_ms();
         report
     }
 }
 
-/// Adds the checks that only a machine has to pass on which no join has begun.
+/// Adds the findings of the checks that apply only before a join has begun.
 async fn add_those_of_a_stranger(host: &dyn Host, told: Option<&Requirements>, report: &mut Preflight) {
     let Some(needs) = told else {
         let message = "most checks wait for the settings of its cluster".to_owned();
@@ -119,7 +119,7 @@ async fn add_those_of_a_stranger(host: &dyn Host, told: Option<&Requirements>, r
     report.findings.extend(kubeadms);
 }
 
-/// Adds what the machine shows about the cause of a finding.
+/// Extends a finding's message with details about its cause.
 async fn add_details(host: &dyn Host, finding: &mut Finding, needs: &Requirements, etcd_data: Option<&str>) {
     let Finding { check, message, .. } = finding;
     let program = if message.starts_with("kubeadm") { "kubeadm" } else { "kubelet" };
@@ -154,7 +154,8 @@ async fn add_details(host: &dyn Host, finding: &mut Finding, needs: &Requirement
     }
 }
 
-/// Says where a program lies that can't be used as it is, and what to do.
+/// Looks for an unusable installation of `program` (a snap, not executable, or outside `PATH`), and
+/// describes the problem and its fix.
 fn misplaced(host: &dyn Host, program: &str) -> Option<String> {
     let find = |dirs: &[&str]| dirs.iter().map(|dir| format!("{dir}/{program}")).find(|path| host.exists(path));
     if let Some(path) = find(&["/snap/bin", "/var/lib/snapd/snap/bin"]) {
@@ -172,7 +173,7 @@ fn misplaced(host: &dyn Host, program: &str) -> Option<String> {
     ))
 }
 
-/// The checks that the report does not pass.
+/// Returns a finding for each basic check that `report` fails.
 fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let stranger = !standing.joined && !standing.begun;
@@ -223,13 +224,12 @@ fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, 
     findings
 }
 
-/// Whether the machine has etcd data. A reset would delete it, and the agent does not know whether
-/// another member has a copy.
+/// Checks whether the machine has etcd data. A reset would delete it, and it may be the only copy.
 fn holds_etcd(host: &dyn Host) -> bool {
     host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_filled_dir("/var/lib/etcd/member")
 }
 
-/// Problems of a joined machine that nothing else would report.
+/// Returns findings for problems on a joined machine that no other check reports.
 fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
@@ -268,9 +268,10 @@ fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     findings
 }
 
-/// The top-level phases that `kubeadm join --help` lists between its two code fences. Only those
-/// can be run alone. Trying one does not tell: `kubeadm join phase ANYTHING --help` always
-/// succeeds.
+/// Parses the top-level phases from the output of `kubeadm join --help`. Only these can be run
+/// individually.
+///
+/// Probing a phase does not work, because `kubeadm join phase ANYTHING --help` always succeeds.
 pub(super) fn join_phases(help: &[String]) -> Vec<String> {
     let is_fence = |line: &&String| line.trim() == "```";
     let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));
@@ -282,7 +283,7 @@ pub(super) async fn first_line(host: &dyn Host, program: &'static str, arguments
     output(host, program, arguments).await.first().map(|line| line.trim().to_owned()).unwrap_or_default()
 }
 
-/// What a program prints; nothing if it fails.
+/// Runs `program` and returns its stdout lines, or no lines if it fails.
 pub(super) async fn output(host: &dyn Host, program: &'static str, arguments: &[&str]) -> Vec<String> {
     match host.run(mk_call(program, arguments), &mut |_| {}).await {
         Ok(output) if output.succeeded() => output.stdout,

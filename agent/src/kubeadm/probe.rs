@@ -1,4 +1,4 @@
-//! Gathers the evidence by which an interrupted call is judged.
+//! Collects the local state that determines how to recover from an interrupted kubeadm command.
 
 use crate::api;
 use crate::kubeadm::membership::LocalMember;
@@ -7,7 +7,7 @@ use crate::phase::{Evidence, Membership, Tristate};
 use crate::report::EtcdMembers;
 
 impl Kubeadm {
-    /// What this machine shows of a join that was interrupted.
+    /// Returns evidence of how far an interrupted init or join progressed on this machine.
     pub async fn evidence(&self, node_name: &str) -> Evidence {
         let host = self.host.as_ref();
         let admin_conf = host.exists("/etc/kubernetes/admin.conf");

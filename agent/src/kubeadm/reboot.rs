@@ -1,4 +1,4 @@
-//! The job `reboot`, and the finding that a machine wants one.
+//! The `reboot` job, and detection of reboots required by package updates.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -17,29 +17,31 @@ use crate::preflight::Finding;
 use crate::report::{Ended, Failure, Seen};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-/// Debian, Ubuntu and Flatcar make the first file, and SUSE the second.
+/// Marker files for a required reboot. Debian, Ubuntu and Flatcar create the first, and SUSE the
+/// second.
 const MARKS: [&str; 2] = ["/run/reboot-required", "/run/reboot-needed"];
-/// The packages that have asked for it, on Debian and Ubuntu.
+/// The list of packages that requested the reboot, on Debian and Ubuntu.
 const PACKAGES: &str = "/run/reboot-required.pkgs";
-/// Where rpm notes what is installed. Until one of them changes, `needs-restarting` says the same.
+/// The rpm database files. The result of `needs-restarting` is cached until one of them changes.
 const RPM: [&str; 3] = ["/var/lib/rpm/rpmdb.sqlite", "/usr/lib/sysimage/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages"];
-/// dpkg and rpm hold one of these while they change packages.
+/// Lock files that dpkg and rpm hold while changing packages.
 const LOCKS: [&str; 4] =
     ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"];
-/// zypper runs scripts between its calls of rpm. Its process has one of these names.
+/// zypper's process names. zypper runs scripts between rpm calls, without holding rpm's lock.
 const ZYPPER: [&str; 2] = ["zypper", "Zypp-main"];
-/// Why the machine still wanted a reboot right after one. It goes with the next boot.
+/// A file that records why a reboot was still required right after the last one. The next boot
+/// clears it.
 const IN_VAIN: &str = "/run/muster/reboot-in-vain";
 
-/// How long a reboot waits for its moment, and then the Node may take to be Ready.
+/// The timeout for reboot blockers to clear, and for the Node to become Ready afterwards.
 const WAIT_LIMIT: Duration = Duration::from_secs(10 * 60);
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
-/// For `systemctl reboot` and `needs-restarting`, which take a few seconds.
+/// The timeout for `systemctl reboot` and `needs-restarting`, which take a few seconds.
 const CALL_LIMIT: Duration = Duration::from_secs(20);
-/// How long a shutdown may take to reach the agent. The kubelet delays it while its Pods end.
+/// How long to wait for the shutdown to stop the agent. The kubelet delays it while Pods terminate.
 const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10 * 60);
 
-/// The last answer of `needs-restarting`, with the stamp of rpm's files at that time.
+/// The cached result of `needs-restarting`, with the fingerprint of the rpm database at that time.
 #[derive(Default)]
 pub(super) struct Asked(Mutex<Option<(u64, Option<String>)>>);
 
@@ -47,8 +49,8 @@ fn failed(cause: Cause, message: String) -> Ended {
     Ended::Failed(Failure::untouched(cause, message))
 }
 
-/// Reboots the machine if it still has the boot id that is the job's argument. The job ends in the
-/// agent's next run, which finds another id, when the Node is Ready.
+/// Reboots the machine if its boot ID still equals the job's argument. After the reboot, the agent
+/// resumes the job, sees a new boot ID and waits for the Node to become Ready.
 pub(super) async fn reboot(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed) -> Ended {
     let boot_id = boot_id(host);
     if boot_id.is_empty() || job.argument.is_empty() {
@@ -64,8 +66,8 @@ pub(super) async fn reboot(host: &dyn Host, asked: &Asked, job: &Job, feed: &Fee
     job.stop.run_until_cancelled(Box::pin(work)).await.unwrap_or(Ended::Stopped)
 }
 
-/// The Node goes on saying Ready for most of a minute after its kubelet has ended, so only the word
-/// of the new kubelet counts.
+/// Waits until the Node is Ready with the new `boot_id`. The condition alone is not enough, because
+/// it stays Ready for most of a minute after the kubelet stops.
 async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_id: &str) -> Ended {
     let (began, since_ms) = (Instant::now(), host.unix_ms());
     while !api::is_ready_in(host, &job.node_name, boot_id).await {
@@ -86,13 +88,13 @@ async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_
     Ended::Succeeded(Seen { summary: format!("its Node is Ready with the boot id {boot_id}"), ..Seen::default() })
 }
 
-/// What speaks against a reboot now, and may pass.
+/// Returns a temporary condition that blocks a reboot, if any.
 async fn hindrance(host: &dyn Host) -> Option<(Cause, String)> {
-    // A package asks for a reboot while others are still being installed.
+    // A package can request a reboot while others are still being installed.
     if LOCKS.iter().any(|lock| host.is_locked(lock)) || ZYPPER.iter().any(|name| host.is_running(name)) {
         return Some((Cause::Interrupted, "packages are being installed".to_owned()));
     }
-    // A member of etcd that does not run can't be missed.
+    // If the local etcd member is not running, a reboot cannot affect quorum.
     ETCD.process(host)?;
     match host.silent_etcd_members().await {
         Ok(silent) if silent.is_empty() => None,
@@ -127,7 +129,7 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
         Ok(output) => (output.exit, Scrubber::default().foreign_line(&output.lines.join(" "))),
         Err(error) => (Exit::Code(Some(1)), error.to_string()),
     };
-    // The shutdown itself may end the program by a signal.
+    // The shutdown itself may kill the command with a signal.
     if matches!(said.0, Exit::Code(Some(code)) if code != 0) {
         return failed(Cause::Unknown, format!("{program} does not reboot the machine: {}", said.1));
     }
@@ -139,13 +141,14 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
     )
 }
 
-/// A number that changes when the machine may have begun to want a reboot. It starts no program.
+/// Returns a fingerprint that changes when a reboot may have become required. Spawns no process.
 pub(super) fn stamp(host: &dyn Host) -> u64 {
     stamp_of(&(MARKS.map(|path| host.exists(path)), host.exists(IN_VAIN), RPM.map(|path| host.stamp(path))))
 }
 
-/// That the machine's own packages want a reboot. If the last one has not helped, the finding has
-/// another name, so that no pool reboots it for that again.
+/// Returns a finding if installed packages require a reboot. If the last reboot did not clear the
+/// same reason, the finding has a different name so that the pool does not reboot the machine
+/// again.
 pub(super) async fn finding(host: &dyn Host, asked: &Asked) -> Option<Finding> {
     let why = reason(host, asked).await?;
     let (check, advice) = if host.read(IN_VAIN).is_ok_and(|noted| noted == why.as_bytes()) {
@@ -171,8 +174,8 @@ async fn reason(host: &dyn Host, asked: &Asked) -> Option<String> {
     Some(clip_to(&Scrubber::default().foreign_line(&why), 200))
 }
 
-/// What Red Hat's tool says, if it asks for a reboot. It takes a second or two, so it runs once
-/// after each change of packages.
+/// Returns the reason if Red Hat's `needs-restarting` requests a reboot. The command takes 1 to 2
+/// s, so its result is cached until packages change.
 async fn needs_restarting(host: &dyn Host, asked: &Asked) -> Option<String> {
     const PROGRAM: &str = "needs-restarting";
     if !host.has_program(PROGRAM) {
@@ -185,7 +188,8 @@ async fn needs_restarting(host: &dyn Host, asked: &Asked) -> Option<String> {
     let (arguments, stop) = (vec!["-r".to_owned()], CancellationToken::new());
     let output =
         host.run(Call { program: PROGRAM, arguments, stdin: None, limit: CALL_LIMIT, stop }, &mut |_| {}).await.ok()?;
-    // It also ends with 1 when it fails. Its sentences may be translated, but not its list.
+    // Exit code 1 can also mean failure. The messages may be localised, but the package list is
+    // not.
     let packages: Vec<&str> = output.stdout.iter().filter_map(|line| line.strip_prefix("  * ")).collect();
     let answer = match output.exit {
         Exit::Code(Some(0)) => None,

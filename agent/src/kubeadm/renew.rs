@@ -1,6 +1,6 @@
-//! The job `renew-certificates`. docs/certificates.md says what it does, and why.
+//! The `renew-certificates` job. See docs/certificates.md for the design.
 //!
-//! Reading order: this file, then [`saved`] (the way back) and [`restart`].
+//! [`saved`] rolls back an incomplete renewal, and [`restart`] restarts the affected components.
 
 pub(super) mod restart;
 pub(super) mod saved;
@@ -18,9 +18,9 @@ use crate::host::Host;
 use crate::preflight::Standing;
 use crate::report::{Ended, Failure, Seen};
 
-/// kubeadm's configuration for the renewal. It has no secret. /run is in memory.
+/// The kubeadm configuration file for the renewal. It contains no secrets. `/run` is a tmpfs.
 const CONFIG: &str = "/run/muster/renew.yaml";
-/// The time limit for one certificate. An RSA key of 4096 bits takes seconds.
+/// The timeout for renewing one certificate. Generating a 4096-bit RSA key takes seconds.
 const LIMIT: Duration = Duration::from_secs(60);
 /// The first minor version of kubeadm that reads `v1beta4`.
 const V1BETA4_SINCE: u32 = 31;
@@ -34,12 +34,13 @@ fn not_written(error: &std::io::Error) -> Ended {
 }
 
 impl Kubeadm {
-    /// Renews all that this machine has the authority's key for. Safe to repeat.
+    /// Renews every certificate whose CA key is on this machine. Idempotent.
     pub(super) async fn renew_certificates(&self, job: &Job, feed: &Feed) -> Ended {
         let ended = self.renew(job, feed).await;
         self.sweep(&[CONFIG.to_owned()]);
         if ended != Err(Ended::Stopped) {
-            // The fleet judges the job by this report, and lets the next control plane begin.
+            // The server evaluates the job by this report before it starts the next control-plane
+            // node.
             feed.inspected(self.preflight(Standing { joined: true, begun: true }).await).await;
         }
         ended.map_or_else(|ended| ended, |summary| Ended::Succeeded(Seen { summary, ..Seen::default() }))
@@ -61,7 +62,7 @@ impl Kubeadm {
         Ok(format!("{} certificates renewed; restarted: {restarted}", leaves.len()))
     }
 
-    /// Writes the new certificates, all or none, and restarts nothing.
+    /// Renews the leaf certificates, rolling back all of them on failure. Restarts nothing.
     pub(super) async fn renew_leaves(
         &self,
         settings: RenewalSettings,
@@ -83,7 +84,8 @@ impl Kubeadm {
         Ok(leaves)
     }
 
-    /// One call for each, because `renew all` fails or says nothing where an authority is missing.
+    /// Runs `kubeadm certs renew` once per certificate, because `renew all` fails or is silent if a
+    /// CA is missing.
     async fn renew_files(&self, leaves: &[Leaf], before: &saved::Files, job: &Job, feed: &Feed) -> Result<(), Ended> {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         for leaf in leaves {
@@ -107,7 +109,8 @@ impl Kubeadm {
         saved::forget(host).map_err(|error| not_written(&error))
     }
 
-    /// A kubelet whose certificate has run out does not start, and so no static Pod does.
+    /// Issues a new kubelet certificate and restarts the kubelet. With an expired certificate,
+    /// neither the kubelet nor its static Pods start.
     async fn renew_kubelet(&self, job: &Job, feed: &Feed) -> Result<(), Ended> {
         let host = self.host.as_ref();
         self.certify_kubelet_by(CONFIG, job, &Scrubber::new(&job.payload.scrub), feed).await;
@@ -117,22 +120,24 @@ impl Kubeadm {
         if kubelet_certificate::run_out(host).is_some() {
             return Err(failed(Cause::KubeletUnhealthy, "kubeadm has made no new certificate for the kubelet"));
         }
-        // Without systemd it ends by itself within five minutes, and is started again.
+        // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
         feed.line("$ systemctl restart kubelet".to_owned());
         preflight::first_line(host, "systemctl", &["restart", "kubelet"]).await;
         Ok(())
     }
 }
 
-/// kubeadm's configuration, for the kubeadm of that `version`; `None` if that is no version.
-/// Without a file kubeadm asks the cluster, and if that does not answer it makes RSA keys for a
-/// year.
+/// Renders the renewal configuration for kubeadm `version`. Returns `None` if the version is
+/// invalid.
+///
+/// Without a file, kubeadm queries the cluster, and falls back to RSA keys valid for 1 year if it
+/// is unreachable.
 fn configuration(host: &dyn Host, version: &str, node_name: &str, settings: RenewalSettings) -> Option<String> {
     let minor = muster_cluster::release::minor(version)?;
     let api = if minor >= V1BETA4_SINCE { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };
     let present = API_SERVER.read(host);
     let present_key = present.as_ref().and_then(|present| present.key_algorithm.clone());
-    // Address and socket are not used. They keep kubeadm from looking for a route and a runtime.
+    // Placeholder address and socket, so that kubeadm does not look for a route or a runtime.
     let init = json!({
         "apiVersion": api,
         "kind": "InitConfiguration",
@@ -141,7 +146,8 @@ fn configuration(host: &dyn Host, version: &str, node_name: &str, settings: Rene
     });
     let mut cluster = json!({ "apiVersion": api, "kind": "ClusterConfiguration", "kubernetesVersion": version });
     if minor >= V1BETA4_SINCE {
-        // Earlier versions let a certificate begin with its authority, so its dates tell no life.
+        // Older kubeadm copies the CA's `notBefore`, so the dates do not show the certificate's
+        // lifetime.
         let authority_begins_ms = certificates::authority(host, CA).map(|authority| authority.begins_ms);
         let present_life_ms = present.filter(|it| Some(it.begins_ms) != authority_begins_ms).map(|it| it.life_ms());
         if let Some(key) = settings.key_algorithm.map(|key| key.word().to_owned()).or(present_key) {
@@ -153,7 +159,7 @@ fn configuration(host: &dyn Host, version: &str, node_name: &str, settings: Rene
     } else if present_key.is_some_and(|key| key.starts_with("ECDSA")) {
         cluster["featureGates"] = json!({ "PublicKeysECDSA": true });
     }
-    // kubeadm takes a file that begins with a brace for one JSON document.
+    // kubeadm parses a file that begins with a brace as a single JSON document.
     Some(format!("# Written by muster-agent.\n{init}\n---\n{cluster}\n"))
 }
 

@@ -1,5 +1,5 @@
 //! Returns a machine to its state before the join. This is the only caller of `kubeadm reset`, and
-//! it needs a proof from [`guard`].
+//! it requires a safety proof from [`guard`].
 
 mod etcd_data;
 mod guard;
@@ -14,11 +14,11 @@ use super::{Cause, Kubeadm, Scrubber, kept, kubelet_certificate, manifests};
 use crate::executor::{Feed, Job};
 use crate::report::{Ended, Failure, Progress, Seen};
 
-/// Reset waits for the runtime to remove pods.
+/// The timeout for `kubeadm reset`, which waits for the runtime to remove Pods.
 const RESET_LIMIT: Duration = Duration::from_secs(5 * 60);
 
-/// The files, other than static Pods, that kubeadm and the kubelet leave on a machine. The
-/// preflight check looks for them.
+/// The files, other than static Pods, that kubeadm and the kubelet leave on a machine. Preflight
+/// reports them as leftovers.
 const TRACES: &[&str] = &[
     "/etc/kubernetes/admin.conf",
     "/etc/kubernetes/super-admin.conf",
@@ -31,7 +31,7 @@ const TRACES: &[&str] = &[
     kubelet_certificate::CURRENT,
 ];
 
-/// Why a machine is not clean after an attempt to reset it.
+/// An error that prevented a complete reset.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ResetError {
     #[error("the machine was not reset, because its etcd member may be a voter: {why}. {advice}")]
@@ -51,7 +51,7 @@ impl From<Unproven> for ResetError {
 }
 
 impl Kubeadm {
-    /// The files of kubeadm that exist on the machine.
+    /// Returns the paths of all kubeadm files and etcd data on the machine.
     pub(super) fn traces(&self) -> Vec<String> {
         let mut traces: Vec<String> = TRACES.iter().map(|path| (*path).to_owned()).collect();
         traces.extend(self.etcd_data_elsewhere());
@@ -61,15 +61,16 @@ impl Kubeadm {
         traces
     }
 
-    /// Where etcd's data lies, if the cluster has another folder for it than kubeadm's default.
+    /// Returns the path of etcd's `member` directory if the cluster uses a non-default data
+    /// directory.
     pub(super) fn etcd_data_elsewhere(&self) -> Option<String> {
         let dir = self.requirements()?.etcd_dir;
         let dir = dir.trim_end_matches('/');
         (!dir.is_empty() && dir != ETCD_DIR).then(|| format!("{dir}/member"))
     }
 
-    /// Resets the machine if that is provably safe. Returns a sentence on where etcd's data was
-    /// moved, or an empty string.
+    /// Resets the machine if that is provably safe. Returns a message suffix with the location of
+    /// any etcd data backup, or an empty string.
     pub(super) async fn undo(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<String, ResetError> {
         feed.progress(Progress::Phase("reset".to_owned()));
         let proof = self.prove_reset_safe(job, feed).await?;
@@ -79,7 +80,7 @@ impl Kubeadm {
         }
         let mut backups = Vec::new();
         let mut outcome = self.reset(&proof, job, scrubber, feed, &mut backups).await;
-        // A process that an interrupted call started may write again during the first reset.
+        // A process left by an interrupted command may write files again during the first reset.
         if outcome.is_err() && !job.stop.is_cancelled() {
             outcome = self.reset(&proof, job, scrubber, feed, &mut backups).await;
         }
@@ -113,9 +114,9 @@ impl Kubeadm {
     }
 
     async fn reset_arguments(&self) -> Vec<String> {
-        // That phase deletes etcd's data even when it could not remove the member.
+        // This phase deletes etcd's data even if it could not remove the member.
         let mut arguments = ["reset", "-f", "--skip-phases=remove-etcd-member"].map(str::to_owned).to_vec();
-        // kubeadm refuses to choose among several runtimes, and finds only those at usual places.
+        // kubeadm refuses to choose among several runtimes, and detects only well-known sockets.
         let named = self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty());
         let found = answering(self.host.as_ref()).await;
         let chosen = named.or_else(|| found.first().filter(|_| found.len() > 1).map(|socket| (*socket).to_owned()));

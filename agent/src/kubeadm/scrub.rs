@@ -1,22 +1,23 @@
-//! Blanks secrets out of every line before anything else sees it.
+//! Redacts secrets from command output and logs.
 
 use zeroize::Zeroizing;
 
-/// What stands in a secret's place.
+/// The placeholder that replaces a secret.
 const BLANK: &str = "[redacted]";
 
-/// Shorter values are not searched for: they are not secrets, and would blank out ordinary words.
+/// The minimum length of a secret. Redacting shorter values would also hit ordinary words.
 const SECRET_BYTES_MIN: usize = 6;
 
-/// Knows the secrets of one call, and the forms of kubeadm's secrets in general.
+/// A redactor for a job's secret values, bootstrap tokens and certificate keys.
 #[derive(Clone, Default)]
 pub struct Scrubber {
-    /// Longest first, so that a secret that contains another is blanked out whole.
+    /// The values to redact, longest first, so that a secret containing another is fully redacted.
     secrets: Vec<Zeroizing<String>>,
 }
 
 impl Scrubber {
-    /// A scrubber for these values. A multi-line value is searched for line by line.
+    /// Creates a scrubber that redacts `values`. Each line of a multi-line value is matched
+    /// separately.
     pub fn new(values: &[Zeroizing<String>]) -> Self {
         let mut secrets: Vec<Zeroizing<String>> = values
             .iter()
@@ -28,8 +29,8 @@ impl Scrubber {
         Self { secrets }
     }
 
-    /// `line` without secrets: the given values, the secret half of anything that looks like a
-    /// bootstrap token, and certificate keys where kubeadm prints them.
+    /// Returns `line` with secrets redacted: the configured values, the secret part of any
+    /// bootstrap token, and certificate keys printed by kubeadm.
     pub fn line(&self, line: &str) -> String {
         let mut text = legible(line);
         for secret in &self.secrets {
@@ -40,9 +41,9 @@ impl Scrubber {
         blank_certificate_key(&blank_tokens(&text))
     }
 
-    /// As [`Self::line`], for the log of another program, which may have secrets that Muster does
-    /// not know: also without the user and password of URLs, and without what follows a word such
-    /// as `password=`.
+    /// Redacts a log line from another program, which may contain secrets unknown to Muster. In
+    /// addition to [`Self::line`], redacts credentials in URLs and values after markers such as
+    /// `password=`.
     pub fn foreign_line(&self, line: &str) -> String {
         let is_gap = |letter: char| letter.is_whitespace() || "\"'\\&".contains(letter);
         let mut text = self.line(line);
@@ -57,7 +58,7 @@ impl Scrubber {
                 } else {
                     Some(word.len())
                 };
-                // "bearer token" and "basic auth" are plain words.
+                // Skip short words, as in "bearer token" and "basic auth".
                 if let Some(end) = end.filter(|end| *end > if mark.ends_with(' ') { 15 } else { 0 }) {
                     text.replace_range(from..from + end, BLANK);
                 }
@@ -67,7 +68,8 @@ impl Scrubber {
     }
 }
 
-/// Removes colour codes, which kubeadm uses for kernel checks, and tabs, which begin its errors.
+/// Strips ANSI colour codes and replaces tabs with spaces. kubeadm prints both in its preflight
+/// output.
 fn legible(line: &str) -> String {
     let mut parts = line.split('\u{1b}');
     let first = parts.next().unwrap_or_default().to_owned();
@@ -78,7 +80,8 @@ fn legible(line: &str) -> String {
     text.replace('\t', "  ")
 }
 
-/// `abcdef.0123456789abcdef` becomes `abcdef.[redacted]`: the id is public and helps debugging.
+/// Redacts bootstrap tokens: `abcdef.0123456789abcdef` becomes `abcdef.[redacted]`. The ID is
+/// public and helps debugging.
 fn blank_tokens(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -110,7 +113,8 @@ fn leading(text: &str) -> usize {
     text.bytes().take_while(in_token).count()
 }
 
-/// A line that is nothing but 64 hexadecimal digits, or has them after `--certificate-key`.
+/// Redacts a certificate key: a line of only 64 hexadecimal digits, or the value of
+/// `--certificate-key`.
 fn blank_certificate_key(text: &str) -> String {
     let is_key = |word: &str| word.len() == 64 && word.bytes().all(|c| c.is_ascii_hexdigit());
     if is_key(text.trim()) {
@@ -136,27 +140,27 @@ mod tests {
     }
 
     #[test]
-    fn given_values_are_blanked_out_wherever_they_stand() {
+    fn configured_secrets_are_redacted_anywhere_in_line() {
         let scrubber = mk(&["hunter2-hunter2", "hunter2-hunter2-long"]);
         assert_eq!(scrubber.line("a hunter2-hunter2-long b"), "a [redacted] b");
         assert_eq!(scrubber.line("x=hunter2-hunter2,"), "x=[redacted],");
     }
 
     #[test]
-    fn lines_are_as_on_a_screen() {
+    fn colour_codes_and_tabs_are_removed() {
         let line = "\u{1b}[0;37mCONFIG_AUFS_FS\u{1b}[0m: \u{1b}[0;33mnot set\u{1b}[0m";
         assert_eq!(Scrubber::default().line(line), "CONFIG_AUFS_FS: not set");
         assert_eq!(Scrubber::default().line("\t[ERROR Swap]"), "  [ERROR Swap]");
     }
 
     #[test]
-    fn every_line_of_a_value_of_several_lines_is_a_secret() {
+    fn multi_line_secret_is_redacted_line_by_line() {
         let scrubber = mk(&["-----BEGIN\nMIIEvQIBADANBgkq\n-----END"]);
         assert_eq!(scrubber.line("got MIIEvQIBADANBgkq"), "got [redacted]");
     }
 
     #[test]
-    fn the_secret_half_of_any_bootstrap_token_is_blanked_out() {
+    fn bootstrap_token_secret_is_redacted() {
         let scrubber = Scrubber::default();
         assert_eq!(
             scrubber.line("kubeadm join 192.0.2.11:6443 --token abcdef.0123456789abcdef \\"),
@@ -167,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_key_is_blanked_out_where_kubeadm_prints_it_and_a_pin_is_not() {
+    fn certificate_key_is_redacted_but_ca_hash_is_not() {
         let key = "e6a2eb8581237ab72a4f494f30285ec12a9694d750b9785706a83bfcbbbd2204";
         let scrubber = Scrubber::default();
         assert_eq!(scrubber.line(key), "[redacted]");
@@ -180,19 +184,19 @@ mod tests {
     }
 
     #[test]
-    fn short_values_do_not_blank_out_ordinary_words() {
+    fn short_values_are_not_redacted() {
         assert_eq!(mk(&["a", ""]).line("a banana"), "a banana");
     }
 
     proptest! {
         #[test]
-        fn no_secret_survives_in_any_line(secret in "[a-zA-Z0-9+/]{8,40}", before in ".{0,40}", after in ".{0,40}") {
+        fn redacted_line_never_contains_secret(secret in "[a-zA-Z0-9+/]{8,40}", before in ".{0,40}", after in ".{0,40}") {
             let line = mk(&[&secret]).line(&format!("{before}{secret}{after}"));
             prop_assert!(!line.contains(&secret));
         }
 
         #[test]
-        fn any_line_is_accepted(line in "\\PC*") {
+        fn scrubber_never_panics_on_arbitrary_input(line in "\\PC*") {
             Scrubber::default().line(&line);
         }
     }

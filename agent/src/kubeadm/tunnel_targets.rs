@@ -22,7 +22,7 @@ impl Kubeadm {
     /// Opens a connection to `target`.
     ///
     /// # Errors
-    /// The cause, as far as this machine knows it. Servers match the start of the text:
+    /// Returns a description of why the target is unreachable. Servers match the start of the text:
     /// `NAME is crash-looping` or `NAME is not running`.
     pub(crate) async fn connect_tunnel(&self, target: TunnelTarget) -> Result<impl AsyncRead + AsyncWrite, String> {
         let host = self.host.as_ref();
@@ -47,7 +47,7 @@ impl Kubeadm {
         }
     }
 
-    /// Explains why a static Pod does not answer. `error` is that of the connection.
+    /// Describes why a static Pod is unreachable. `error` is the connection error.
     async fn explain_outage(&self, pod: Pod, error: &str) -> String {
         let (host, name) = (self.host.as_ref(), pod.name);
         if !host.exists(&pod.manifest()) {
@@ -56,8 +56,8 @@ impl Kubeadm {
         if self.lacks_kubelet().await {
             return format!("{name} is not running, and neither is the kubelet");
         }
-        // The kubelet restarts a container at once unless it keeps failing. So one that is absent is
-        // in backoff, even if it logged no error, as after an OOM kill.
+        // The kubelet restarts a container immediately unless it keeps failing. A missing process
+        // is therefore in backoff, even if it logged no error, as after an OOM kill.
         match logs::restarts(host, name).filter(|restarts| restarts.is_fatal || pod.process(host).is_none()) {
             Some(logs::Restarts { error: Some(line), .. }) => format!("{name} is crash-looping: {line}"),
             Some(_) => format!("{name} is crash-looping, and logs no error"),
@@ -77,7 +77,7 @@ fn manifest(host: &dyn Host, pod: Pod) -> Option<String> {
     Some(content.lines().filter(|line| !line.trim_start().starts_with('#')).collect::<Vec<_>>().join("\n"))
 }
 
-/// Returns an address at which a listener accepts local connections.
+/// Returns the address to connect to for `listener`, replacing a wildcard IP with loopback.
 fn dial_address(mut listener: SocketAddr) -> SocketAddr {
     if listener.ip().is_unspecified() {
         listener.set_ip(if listener.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() });
@@ -85,11 +85,12 @@ fn dial_address(mut listener: SocketAddr) -> SocketAddr {
     listener
 }
 
-/// Returns `HOST:PORT` of the local API server, if any file names it.
+/// Returns `HOST:PORT` of the local API server, from its manifest or the controller manager's
+/// kubeconfig.
 fn api_server_address(host: &dyn Host) -> Option<String> {
     let Some(manifest) = manifest(host, API) else {
-        // The process may outlive its manifest. A kubeconfig that kubeadm did not write may name a
-        // load balancer, whose answers would say nothing about this machine.
+        // The process may outlive its manifest. A custom kubeconfig may point to a load balancer,
+        // so accept only a local address.
         let address = api::server_address(host, api::CONTROLLER_MANAGER).ok()?;
         return host.has_address(address.parse::<SocketAddr>().ok()?.ip()).then_some(address);
     };

@@ -1,8 +1,8 @@
-//! The four jobs by which a machine gets another version of Kubernetes. docs/upgrade-machine.md
-//! says what they do, and docs/decisions/0020-static-pods-are-exchanged-together.md why.
+//! The 4 jobs that upgrade Kubernetes on a machine. See docs/upgrade-machine.md for their behaviour
+//! and docs/decisions/0020-static-pods-are-exchanged-together.md for the rationale.
 //!
-//! Reading order: this file, [`programs`] and [`images`] (what is fetched), [`control_plane`] and
-//! [`kubelet`] (the jobs), [`restart`] and [`notes`] (what makes them safe to interrupt).
+//! [`programs`] and [`images`] fetch binaries and images. [`control_plane`] and [`kubelet`]
+//! implement the upgrades. [`restart`] and [`notes`] make them safe to interrupt.
 
 mod control_plane;
 mod download_limit;
@@ -36,20 +36,21 @@ use crate::report::{Ended, Failure, Progress, Seen};
 
 use notes::{KUBELET_FILES, STAGE};
 
-/// The shortest and the longest polling interval. It grows with the wait: a whole wave may ask.
+/// The minimum and maximum polling interval. It grows with the wait, because a whole upgrade wave
+/// may be polling the API.
 const LOOK_AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
-/// How long something may be away that another control plane's restart takes with it.
+/// How long to tolerate an outage caused by another control-plane node's restart.
 const AWAY_LIMIT: Duration = Duration::from_secs(90);
-/// How long static Pods or a Node may take to come back. kubeadm gives them the same.
+/// The timeout for static Pods or a Node to become ready again. It matches kubeadm's.
 const BACK_LIMIT: Duration = Duration::from_secs(5 * 60);
-/// The time limit of a download, of a package manager and of `kubeadm upgrade`.
+/// The timeout for a download, a package manager or `kubeadm upgrade`.
 const PROGRAM_LIMIT: Duration = Duration::from_secs(40 * 60);
-/// How often `kubeadm upgrade` is tried while the cluster's API may just be away.
+/// The maximum number of attempts at `kubeadm upgrade` or an image pull.
 const TRIES: u32 = 5;
-/// The pause between these tries.
+/// The delay between attempts.
 const TRY_AGAIN: Duration = Duration::from_secs(3);
 
-/// One of the jobs, while it runs.
+/// The context of a running upgrade job.
 struct Upgrade<'a> {
     kubeadm: &'a Kubeadm,
     host: &'a dyn Host,
@@ -57,7 +58,7 @@ struct Upgrade<'a> {
     feed: &'a Feed,
     scrubber: Scrubber,
     target: Target,
-    /// Logs are read from here on, in milliseconds since the Unix epoch.
+    /// The job's start time in Unix milliseconds. Logs are read from this time on.
     began_ms: u64,
 }
 
@@ -65,7 +66,7 @@ fn failed(cause: Cause, message: impl Into<String>) -> Ended {
     Ended::Failed(Failure::untouched(cause, message))
 }
 
-/// For `map_err`: the file or folder could not be written.
+/// Returns a `map_err` closure that converts a write error for `path` into a job failure.
 fn unwritten(path: &str) -> impl Fn(io::Error) -> Ended {
     move |error| {
         let cause = if error.kind() == io::ErrorKind::StorageFull { Cause::DiskFull } else { Cause::FilesNotWritten };
@@ -73,7 +74,7 @@ fn unwritten(path: &str) -> impl Fn(io::Error) -> Ended {
     }
 }
 
-/// The same end with another message, if it is a failure.
+/// Transforms the message of `ended` with `words` if it is a failure.
 fn reworded(ended: Ended, words: impl FnOnce(String) -> String) -> Ended {
     match ended {
         Ended::Failed(failure) => failed(failure.cause, words(failure.message)),
@@ -85,7 +86,7 @@ fn done(summary: String) -> Seen {
     Seen { summary, ..Seen::default() }
 }
 
-/// Whether a text from the server may stand in a path, and as an argument.
+/// Checks whether a string from the server is safe to use in a path or as a command argument.
 fn is_plain(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_alphanumeric())
         && word.bytes().all(|c| c.is_ascii_alphanumeric() || b"._+-".contains(&c))
@@ -107,7 +108,8 @@ fn parse(argument: &str) -> Result<Target, String> {
     }
 }
 
-/// Completes what an interrupted job must not leave as it is. It needs no server.
+/// Cleans up after an interrupted upgrade job: restores files, deletes a partial download and
+/// starts a stopped kubelet. Needs no server connection.
 pub(super) async fn take_over(host: &dyn Host) {
     if let Err(error) = notes::put_back_kubelet_files(host) {
         tracing::error!(%error, "the files that an interrupted upgrade was writing could not be put back");
@@ -123,7 +125,7 @@ pub(super) async fn take_over(host: &dyn Host) {
 }
 
 impl Kubeadm {
-    /// Does one of the four jobs. The argument is a [`Target`], as JSON.
+    /// Runs one of the 4 upgrade jobs. The job's argument is a JSON [`Target`].
     pub(super) async fn upgrade(&self, job: &Job, feed: &Feed) -> Ended {
         let target = match parse(&job.argument) {
             Ok(target) => target,
@@ -133,7 +135,7 @@ impl Kubeadm {
         let upgrade = Upgrade { kubeadm: self, host, job, feed, scrubber, target, began_ms: host.unix_ms() };
         let ended = upgrade.execute().await;
         if job.kind != JobKind::FetchPrograms && ended != Err(Ended::Stopped) {
-            // The fleet goes by the versions in this report when it opens the next job.
+            // The server uses the versions in this report to start the next job.
             feed.inspected(Box::pin(self.preflight(Standing { joined: true, begun: true })).await).await;
         }
         ended.map_or_else(|ended| ended, Ended::Succeeded)
@@ -142,7 +144,7 @@ impl Kubeadm {
 
 impl Upgrade<'_> {
     async fn execute(&self) -> Result<Seen, Ended> {
-        // The agent's own look at the machine runs kubeadm for a moment.
+        // The agent's own preflight checks also run kubeadm briefly.
         let began = Instant::now();
         while self.kubeadm.is_at_work() {
             self.pause(began, AWAY_LIMIT, Cause::Interrupted, "another kubeadm runs on this machine").await?;
@@ -165,7 +167,7 @@ impl Upgrade<'_> {
         ended
     }
 
-    /// The job `fetch-programs`.
+    /// Runs the `fetch-programs` job, which downloads the target version's binaries and images.
     async fn fetch(&self) -> Result<Seen, Ended> {
         self.phase("fetch");
         self.check_machine()?;
@@ -181,7 +183,7 @@ impl Upgrade<'_> {
         Ok(done(format!("has the programs and {} images of {}", images.len(), self.target.version)))
     }
 
-    /// Fails for what would stop a later job on this machine.
+    /// Checks the prerequisites of the later upgrade jobs on this machine.
     fn check_machine(&self) -> Result<(), Ended> {
         let patches = &self.target.patches;
         if !patches.is_empty() && !self.host.exists(patches) {
@@ -199,7 +201,7 @@ impl Upgrade<'_> {
         self.feed.progress(Progress::Phase(word.to_owned()));
     }
 
-    /// Waits a moment before the next look. Fails with `problem` once `limit` has passed since
+    /// Sleeps for one polling interval. Fails with `problem` once `limit` has elapsed since
     /// `began`.
     async fn pause(&self, began: Instant, limit: Duration, cause: Cause, problem: &str) -> Result<(), Ended> {
         if began.elapsed() >= limit {
@@ -209,15 +211,15 @@ impl Upgrade<'_> {
         self.job.stop.run_until_cancelled(sleep(moment)).await.ok_or(Ended::Stopped)
     }
 
-    /// Adds to a failure what the machine's logs say.
+    /// Appends the relevant log excerpts to `ended` if it is a failure.
     async fn explained(&self, ended: Ended) -> Ended {
         let Ended::Failed(failure) = ended else { return ended };
         let scrubber = &self.scrubber;
         failed(failure.cause, logs::explain(self.host, (&failure.message, 0), self.began_ms, scrubber, self.feed).await)
     }
 
-    /// Runs a program and gives its standard output. Only the line of its error is passed on: the
-    /// rest may hold the secrets of patches, or those of a mirror's URL.
+    /// Runs `program` and returns its stdout. On failure only the error line is reported, because
+    /// other output may contain secrets from patches or a mirror's URL.
     async fn run(&self, program: &'static str, arguments: &[&str]) -> Result<Vec<String>, Ended> {
         let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
         let call = Call { program, arguments: owned, stdin: None, limit: PROGRAM_LIMIT, stop: self.job.stop.clone() };
@@ -237,7 +239,8 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Sends an API request, and retries while it fails. Returns `None` if the object does not exist.
+    /// Sends an API request, retrying failures until a timeout. Returns `None` if the object does
+    /// not exist.
     async fn request(&self, request: &Request) -> Result<Option<Value>, Ended> {
         let kubeconfig = if self.target.control_plane { api::ADMIN } else { api::KUBELET };
         let began = Instant::now();
@@ -256,13 +259,14 @@ impl Upgrade<'_> {
         self.request(request).await?.ok_or_else(missing)
     }
 
-    /// The phases that the machine's kubeadm lists for `upgrade apply` or `upgrade node`.
+    /// Returns the phases of `kubeadm upgrade apply` or `kubeadm upgrade node` in the installed
+    /// kubeadm.
     async fn phases(&self, command: &str) -> Vec<String> {
         join_phases(&output(self.host, "kubeadm", &["upgrade", command, "--help"]).await)
     }
 
-    /// Calls `kubeadm upgrade` with the machine's patches and without these phases. It writes the
-    /// kubelet's files in place, so they are saved first.
+    /// Runs `kubeadm upgrade` with the machine's patches, skipping the `skipped` phases. Backs up
+    /// the kubelet's files first, because kubeadm overwrites them in place.
     async fn kubeadm_upgrade(&self, words: &[&str], skipped: &[String]) -> Result<(), Ended> {
         let mut arguments: Vec<String> = ["upgrade"].iter().chain(words).map(|word| (*word).to_owned()).collect();
         arguments.extend((!skipped.is_empty()).then(|| format!("--skip-phases={}", skipped.join(","))));

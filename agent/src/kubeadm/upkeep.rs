@@ -1,5 +1,6 @@
-//! The jobs `keep-control-plane` and `keep-worker`: they set again what kubeadm has taken from this
-//! machine. Each upgrade is looked at once, so what a person changes after it stays.
+//! The `keep-control-plane` and `keep-worker` jobs, which correct drift by restoring the patches
+//! and CAs that kubeadm has dropped. Each upgrade is checked only once, so later manual changes are
+//! preserved.
 
 use std::time::Duration;
 
@@ -15,16 +16,16 @@ use crate::api::{self, Request};
 use crate::executor::{Feed, Job};
 use crate::report::{Ended, Failure, Seen};
 
-/// This file in the folder that an upgrade has left says that it was looked at.
+/// A marker file in an upgrade's backup directory, which records that the upgrade has been checked.
 const CHECKED: &str = "muster-checked";
-/// The polling interval.
+/// The interval between checks on the kubelet and the static Pods.
 const LOOK_AGAIN: Duration = Duration::from_secs(3);
-/// How long static Pods may take to be Ready again. kubeadm gives each of them five minutes.
+/// The timeout for static Pods to become Ready again. kubeadm allows 5 minutes for each.
 const READY_LIMIT: Duration = Duration::from_secs(5 * 60);
-/// The kernel tells the start of a process no more exactly than this, in milliseconds.
+/// The precision of the kernel's process start times, in milliseconds.
 const START_SLACK_MS: u64 = 2_000;
 
-/// A file that has lost its patches.
+/// A file that has lost its patches, with its unpatched and patched content.
 struct Lost {
     target: &'static str,
     without: Zeroizing<String>,
@@ -34,9 +35,9 @@ struct Lost {
 /// The mirror Pod of one of kubeadm's static Pods.
 struct StaticPod {
     node: String,
-    /// Such as `kube-apiserver`.
+    /// The component's name, such as `kube-apiserver`.
     component: String,
-    /// Changes with its manifest.
+    /// The Pod's config hash, which changes with its manifest.
     hash: String,
     ready: bool,
 }
@@ -50,7 +51,8 @@ async fn pause(job: &Job) -> Result<(), Ended> {
 }
 
 impl Kubeadm {
-    /// Does either job. The argument is a [`MachineSettings`], as JSON.
+    /// Runs a `keep-control-plane` or `keep-worker` job. The job's argument is a JSON
+    /// [`MachineSettings`].
     pub(super) async fn keep(&self, job: &Job, feed: &Feed) -> Ended {
         let mut done = Vec::new();
         let ended = self.keep_all(job, feed, &mut done).await;
@@ -83,8 +85,8 @@ impl Kubeadm {
         if patched == Err(Ended::Stopped) {
             return patched;
         }
-        // Last, because patches may have restarted them already. Also if those have failed: the
-        // next try finds no authority lost.
+        // Restart last, because patching may have restarted these Pods already. Do so even if
+        // patching failed, because a retry would find no lost CA.
         for (name, within) in without {
             restart::if_started(self, name, within, job, feed).await?;
         }
@@ -113,14 +115,14 @@ impl Kubeadm {
             done.push(format!("the patches of the kubelet {since}"));
         }
         let have_come_back = pods.is_empty() || self.patch_pods(&pods, job, done).await?;
-        // Also if they have not: each further try would stop them again.
+        // Mark the upgrades as checked even on failure: each retry would disrupt the Pods again.
         backups.iter().try_for_each(|dir| self.write(&format!("{dir}/{CHECKED}"), ""))?;
         let advice = "static Pods did not become Ready with their patches, so these were taken off again. Correct them, \
                       then run `kubeadm upgrade node --patches FOLDER` on the machine";
         if have_come_back { Ok(()) } else { Err(failed(Cause::ControlPlaneUnhealthy, advice)) }
     }
 
-    /// Fails while somebody else runs kubeadm, which may be writing the same files.
+    /// Fails if another kubeadm process is running, because it may be writing the same files.
     pub(super) fn check_no_kubeadm(&self) -> Result<(), Ended> {
         let message = "kubeadm runs on this machine; nothing is changed beside it";
         if self.is_at_work() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
@@ -135,13 +137,14 @@ impl Kubeadm {
         written.map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {path}: {error}")))
     }
 
-    /// A kubelet that has run since before the upgrade still has its patches, and is not restarted.
+    /// Restores the kubelet's patched configuration. Restarts the kubelet only if it started after
+    /// the patches were lost.
     async fn patch_kubelet(&self, lost: &Lost, job: &Job) -> Result<(), Ended> {
         let (host, path) = (self.host.as_ref(), patches::path(KUBELET));
         let lost_ms = host.written_ms(&path);
         self.check_no_kubeadm()?;
         self.write(&path, &lost.with)?;
-        // One that is starting has read the file, and makes its socket a moment later.
+        // A starting kubelet reads the file shortly before it creates its socket.
         pause(job).await?;
         if host.written_ms(KUBELET_SOCKET) >= lost_ms && !self.lacks_kubelet().await {
             first_line(host, "systemctl", &["restart", "kubelet"]).await;
@@ -163,8 +166,8 @@ impl Kubeadm {
         Ok(pods.filter(|pod| !pod.hash.is_empty()).collect())
     }
 
-    /// Writes the static Pods, which restarts them. If they do not become Ready, it writes them as
-    /// they were, and returns false.
+    /// Writes the patched manifests, which restarts their Pods. If they do not become Ready,
+    /// reverts the manifests and returns `false`.
     async fn patch_pods(&self, lost: &[Lost], job: &Job, done: &mut Vec<String>) -> Result<bool, Ended> {
         let before = self.static_pods().await.map_err(Ended::Failed)?;
         if let Some(pod) = before.iter().find(|pod| pod.node != job.node_name && !pod.ready) {
@@ -184,14 +187,14 @@ impl Kubeadm {
         let began = Instant::now();
         while began.elapsed() < READY_LIMIT {
             pause(job).await?;
-            // The API is away while its only server restarts.
+            // The API is unavailable while a sole API server restarts.
             let pods = self.static_pods().await.unwrap_or_default();
             if lost.iter().all(|lost| pods.iter().any(|pod| is_back(lost, pod))) {
                 done.extend(said);
                 return Ok(true);
             }
         }
-        // What somebody else has written meanwhile stays.
+        // Do not overwrite manifests that have been modified in the meantime.
         let is_ours =
             |lost: &&Lost| patches::read(self.host.as_ref(), &patches::path(lost.target)).as_ref() == Ok(&lost.with);
         lost.iter().filter(is_ours).try_for_each(|lost| self.write(&patches::path(lost.target), &lost.without))?;

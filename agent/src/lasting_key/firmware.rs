@@ -1,5 +1,5 @@
-//! A signing key in a variable of UEFI. It is written once, and only when a voter has said that the
-//! node's pool allows it. Root on the machine can copy it.
+//! A device key stored in a UEFI variable. It is written once, and only after a voter has confirmed
+//! that the node's pool allows it. Root on the machine can copy this key.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
@@ -13,30 +13,31 @@ use zeroize::Zeroizing;
 
 use super::Proof;
 
-/// Its file in efivarfs: the name, and a vendor GUID that is Muster's.
+/// The variable's file name in efivarfs: its name followed by Muster's vendor GUID.
 pub(super) const VARIABLE: &str = "MusterLastingKey-6b1f0c5e-7d52-4c8a-9e34-2f8a51d7c0b9";
-/// What each file of efivarfs begins with: non-volatile, for boot services, and at run time.
+/// The attribute header of the efivarfs file: non-volatile, with boot service and runtime access.
 const ATTRIBUTES: [u8; 4] = 7_u32.to_le_bytes();
 
-/// Whether the variable has been written.
+/// Checks whether the UEFI variable exists and is not empty.
 pub(super) fn has_key(variables: &Path) -> bool {
     fs::metadata(variables.join(VARIABLE)).is_ok_and(|file| file.len() > 0)
 }
 
-/// Signs with the key in the variable. `None` if there is none, and none may be made.
+/// Signs with the key in the UEFI variable, creating the key first if `may_make` is set. Returns
+/// `None` if there is no key.
 pub(super) fn sign(variables: &Path, message: &[u8], may_make: bool) -> io::Result<Option<Proof>> {
     let path = variables.join(VARIABLE);
     let mut stored = match fs::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Zeroizing::default(),
         read => Zeroizing::new(read?),
     };
-    // A write that the firmware has refused leaves an empty file.
+    // A write that the firmware rejected leaves an empty file.
     if stored.is_empty() {
         if !may_make {
             return Ok(None);
         }
         make(&path)?;
-        // Only what the firmware has kept is bound to the node.
+        // Read the key back, so that only a key that the firmware has stored is bound to the node.
         stored = Zeroizing::new(fs::read(&path)?);
     }
     let damaged = || io::Error::other(format!("it is damaged; `chattr -i {0}; rm {0}`", path.display()));
@@ -50,18 +51,18 @@ fn make(path: &Path) -> io::Result<()> {
     let key =
         EcdsaKeyPair::generate_pkcs8(&P256, &SystemRandom::new()).map_err(|_| io::Error::other("no randomness"))?;
     let mut file = File::options().write(true).create(true).truncate(false).mode(0o600).open(path)?;
-    // efivarfs takes attributes and value in one write.
+    // efivarfs requires the attributes and the value in a single write.
     file.write_all(&Zeroizing::new([&ATTRIBUTES, key.as_ref()].concat()))?;
     tracing::info!(path = %path.display(), "a lasting key was written to the firmware, as this node's pool allows");
     Ok(())
 }
 
-/// Keeps the key from other accounts. After each boot efivarfs lets everybody read all variables,
-/// and makes their files immutable. This changes nothing in the firmware.
+/// Restricts the key's file to root. After each boot, efivarfs makes all variables world-readable
+/// and their files immutable. This does not modify the firmware.
 pub(super) fn hide(variables: &Path) {
     let Ok(file) = File::open(variables.join(VARIABLE)) else { return };
     let flags = ioctl_getflags(&file).ok();
-    // Where this fails, so does the next line.
+    // An error here also makes `set_permissions` fail, which is logged.
     let _unlocked = flags.map(|flags| ioctl_setflags(&file, flags - IFlags::IMMUTABLE));
     if let Err(error) = file.set_permissions(Permissions::from_mode(0o600)) {
         tracing::warn!(%error, "every account of this machine can read the lasting key in its firmware");

@@ -1,4 +1,4 @@
-//! What needs no TPM. The scenarios `diskless` have real ones.
+//! Device key tests that need no TPM. The `diskless` scenarios cover TPMs.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,7 +9,7 @@ use super::*;
 const SUBJECT: Subject<'static> = Subject::Renewal { certificate: b"c", csr: b"r" };
 
 #[test]
-fn the_template_of_the_key_is_the_same_in_every_release() {
+fn tpm_key_template_is_stable_across_releases() {
     let known = [
         "8002 00000056 00000131 40000001", // CreatePrimary in the storage hierarchy,
         "00000009 40000009 0000 00 0000",  // with the empty password,
@@ -25,7 +25,7 @@ fn the_template_of_the_key_is_the_same_in_every_release() {
 }
 
 #[tokio::test]
-async fn a_key_is_written_to_the_firmware_only_when_that_is_allowed_and_only_once() {
+async fn firmware_key_is_written_once_and_only_if_allowed() {
     let dir = tempfile::tempdir().unwrap();
     let (places, file) =
         (Places { tpm: None, variables: Some(dir.path().into()) }, dir.path().join(firmware::VARIABLE));
@@ -44,7 +44,7 @@ async fn a_key_is_written_to_the_firmware_only_when_that_is_allowed_and_only_onc
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_tpm_that_hangs_holds_nothing_up_and_the_firmware_does_not_stand_in_for_it() {
+async fn hung_tpm_times_out_without_firmware_fallback() {
     let dir = tempfile::tempdir().unwrap();
     let _silent = UnixListener::bind(dir.path().join("tpm")).unwrap();
     let key = LastingKey::at(&Places { tpm: Some(dir.path().join("tpm")), variables: Some(dir.path().into()) });
@@ -55,7 +55,7 @@ async fn a_tpm_that_hangs_holds_nothing_up_and_the_firmware_does_not_stand_in_fo
 }
 
 #[tokio::test]
-async fn nothing_is_written_to_a_file_that_is_no_tpm() {
+async fn regular_file_given_as_tpm_is_not_written() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let key = LastingKey::at(&Places { tpm: Some(file.path().into()), variables: None });
     assert_eq!(key.sign(SUBJECT, false).await, Answer::NoKey);

@@ -1,5 +1,5 @@
-//! A signing key that a TPM 2.0 derives from its storage seed: the same each time, and stored
-//! nowhere. Three commands are all that is sent: `CreatePrimary`, `Sign` and `FlushContext`.
+//! A device key that a TPM 2.0 derives deterministically from its storage seed, so it needs no
+//! storage. Only 3 commands are used: `CreatePrimary`, `Sign` and `FlushContext`.
 
 use std::fs;
 use std::io::{self, Read, Write};
@@ -24,12 +24,13 @@ use tpm2_protocol::{TpmField, TpmWriter};
 
 use super::Proof;
 
-/// The largest command or response, in bytes (`TPM_BUFSIZE` of Linux).
+/// The maximum size of a command or response, in bytes (`TPM_BUFSIZE` in Linux).
 const FRAME_MAX: usize = 4096;
-/// A socket that has not answered after this long is opened anew. The kernel does so for a device.
+/// The read timeout after which a TPM socket is reopened. For a TPM device, the kernel enforces the
+/// timeout.
 const SOCKET_LIMIT: Duration = Duration::from_secs(120);
 
-/// Why a TPM gives no key or no signature.
+/// An error while deriving a key or signing with the TPM.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum TpmError {
     #[error("{0}")]
@@ -61,23 +62,24 @@ fn advice(code: TpmRc) -> &'static str {
 }
 
 impl TpmError {
-    /// Whether the next try may succeed without anybody's help.
+    /// Returns whether the error is transient, so that a retry may succeed.
     pub(super) fn may_pass(&self) -> bool {
         matches!(self, Self::Io(_) | Self::Refused(TpmRc::Warn(_)))
     }
 }
 
-/// An open TPM that holds the key. Dropping it frees the key's place.
+/// An open TPM with the device key loaded. Dropping it unloads the key.
 pub(super) struct Tpm {
-    /// `None` after an error: a late answer would be taken for that of the next command.
+    /// The connection, or `None` after an I/O error, because a late response would be mistaken for
+    /// that of the next command.
     file: Option<fs::File>,
-    /// `None` until the key is made.
+    /// The key's handle, or `None` until the key is created.
     handle: Option<TpmHandle>,
     public_key: Vec<u8>,
 }
 
 impl Tpm {
-    /// Opens a device or a socket, and has the key made.
+    /// Opens a TPM device or socket and derives the device key.
     pub(super) fn open(path: &Path) -> Result<Self, TpmError> {
         let kind = fs::metadata(path)?.file_type();
         let file = if kind.is_socket() {
@@ -93,7 +95,7 @@ impl Tpm {
         let body = tpm.call(&create_primary()?, true)?;
         let (handle, rest) = TpmHandle::cast_prefix(&body)?;
         tpm.handle = Some(*handle);
-        // Two bytes give the size of the public area.
+        // Skip the 2-byte size of the public area.
         let (public, _) = TpmtPublic::cast_prefix_field(parameters(rest).get(2..).unwrap_or_default())?;
         let TpmuPublicIdView::Ecc(point) = public.unique else { return Err(TpmError::OtherKey) };
         tpm.public_key = [&[4], two_numbers(point.as_bytes())?.as_slice()].concat();
@@ -109,7 +111,7 @@ impl Tpm {
             validation: TpmtTkHashcheck { tag: TpmSt::HashCheck, hierarchy: TpmRh::Null, digest: Tpm2bDigest::new() },
         };
         let body = self.call(&command, true)?;
-        // Four bytes name the scheme and the hash, which the key allows no others of.
+        // Skip the 4 bytes for the scheme and hash algorithm, which the key template fixes.
         let signature = two_numbers(parameters(&body).get(4..).unwrap_or_default())?;
         Ok(Proof { public_key: self.public_key.clone(), signature, in_firmware: false })
     }
@@ -119,7 +121,8 @@ impl Tpm {
         let mut file = self.file.take().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
         file.write_all(&frame(command, with_password)?)?;
         let (mut buffer, mut length) = ([0; FRAME_MAX], 0);
-        // Bytes 2 to 5 give the size. A device answers in one piece, and a socket in any number.
+        // Bytes 2 to 5 contain the size. A device returns the response in one read; a socket may
+        // need several.
         while length < 6
             || (length as u64) < u64::from(u32::from_be_bytes([buffer[2], buffer[3], buffer[4], buffer[5]]))
         {
@@ -145,7 +148,8 @@ impl Drop for Tpm {
     }
 }
 
-/// Frozen: with any other template each machine has another key, and waits for an operator.
+/// Builds the `CreatePrimary` command for the device key. Never change this template: every machine
+/// would derive a different key and need approval again.
 pub(super) fn create_primary() -> Result<TpmCreatePrimaryCommand, TpmError> {
     let details = TpmuAsymScheme::Hash(TpmsSchemeHash { hash_alg: TpmAlgId::Sha256 });
     let parameters = TpmsEccParms {
@@ -157,7 +161,8 @@ pub(super) fn create_primary() -> Result<TpmCreatePrimaryCommand, TpmError> {
     let inner = TpmtPublic {
         object_type: TpmAlgId::Ecc,
         name_alg: TpmAlgId::Sha256,
-        // `NO_DA`: power cuts count as wrong passwords, and a TPM in lockout still uses such a key.
+        // `NO_DA` keeps the key usable during a dictionary attack lockout, which power losses can
+        // trigger.
         object_attributes: TpmaObject::FIXED_TPM
             | TpmaObject::FIXED_PARENT
             | TpmaObject::SENSITIVE_DATA_ORIGIN
@@ -166,7 +171,7 @@ pub(super) fn create_primary() -> Result<TpmCreatePrimaryCommand, TpmError> {
             | TpmaObject::SIGN_ENCRYPT,
         auth_policy: Tpm2bDigest::new(),
         parameters: TpmuPublicParms::Ecc(parameters),
-        // It sets this key apart from those that other programs derive.
+        // This label makes the key differ from those that other software derives.
         unique: TpmuPublicId::Ecc(TpmsEccPoint {
             x: b"muster/lasting-key/v1".as_slice().try_into()?,
             y: Tpm2bEccParameter::new(),
@@ -181,7 +186,7 @@ pub(super) fn create_primary() -> Result<TpmCreatePrimaryCommand, TpmError> {
     })
 }
 
-/// The bytes of a command; `with_password`: with the empty password.
+/// Serialises a command. If `with_password` is set, it is authorised with the empty password.
 pub(super) fn frame(command: &impl TpmFrame, with_password: bool) -> Result<Vec<u8>, TpmError> {
     let password = [TpmsAuthCommand { session_handle: TpmRh::Pw.value().into(), ..TpmsAuthCommand::default() }];
     let (tag, sessions) = if with_password { (TpmSt::Sessions, &password[..]) } else { (TpmSt::NoSessions, &[][..]) };
@@ -191,12 +196,13 @@ pub(super) fn frame(command: &impl TpmFrame, with_password: bool) -> Result<Vec<
     Ok(writer.as_bytes().to_vec())
 }
 
-/// What follows the four bytes that give the size of a response's parameters.
+/// Returns a response's parameters, skipping their 4-byte size.
 fn parameters(after_handles: &[u8]) -> &[u8] {
     after_handles.get(4..).unwrap_or_default()
 }
 
-/// A point or a signature, as two numbers of 32 bytes each. A TPM may leave out leading zeros.
+/// Parses an ECC point or signature into two 32-byte numbers, restoring any leading zeros that the
+/// TPM omitted.
 fn two_numbers(mut bytes: &[u8]) -> Result<Vec<u8>, TpmError> {
     let mut both = Vec::new();
     for end in [32_usize, 64] {

@@ -1,79 +1,78 @@
-//! What can happen to the agent, and what it can decide to do.
+//! The inputs and actions of the agent's state machine.
 
 use crate::instruction::{Instruction, JobKind, Key};
 use crate::phase::Evidence;
 use crate::report::{Ended, Progress, Report};
 
-/// How a call is made.
+/// The mode in which a job is run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// On a machine that no earlier call has changed.
+    /// Run the job from the start.
     Fresh,
-    /// Only the rest of an interrupted call.
+    /// Run only the remaining part of an interrupted job.
     Remainder,
-    /// Do not make the call: reset the machine if that is safe, and fail. A reset always ends the
-    /// attempt, so that a new kubelet never reuses a bootstrap token.
+    /// Skip the job, reset the machine if that is safe, and report a failure. A reset always ends
+    /// the attempt, so that a new kubelet never reuses a bootstrap token.
     GiveUp,
 }
 
-/// Something that happened.
+/// An event that the state machine processes.
 #[derive(Debug)]
 pub enum Input {
-    /// The stream to a server is open.
+    /// A stream to a server was opened.
     Attached,
     /// The stream to the server has ended.
     Detached,
-    /// The agent is stopping: running calls may finish, but no new one starts.
+    /// The agent is stopping: running jobs may finish, but no new job starts.
     Stopping,
-    /// The current instruction.
+    /// The server sent the current instruction.
     Instruction(Instruction),
-    /// A server has recorded the report with this sequence.
+    /// A server acknowledged the report with this sequence number.
     Acknowledged(u64),
-    /// The payload of the next call was decrypted.
+    /// The payload of the next job was decrypted.
     Opened {
-        /// Its configuration.
+        /// The path of the kubeadm configuration in the payload.
         config_path: Option<String>,
-        /// Files of it that hold a credential of this join.
+        /// The paths of the payload's temporary credential files.
         transient: Vec<String>,
     },
-    /// The interrupted call was probed.
+    /// The probe of an interrupted job finished.
     Probed(Evidence),
-    /// A running call made progress.
+    /// A running job made progress. The number is the elapsed time in milliseconds.
     Progress(Key, Progress, u64),
-    /// A call ended, after this many milliseconds.
+    /// A job finished. The number is the elapsed time in milliseconds.
     Ended(Key, Ended, u64),
 }
 
-/// Something to do.
+/// A side effect that the state machine asks the session to perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
-    /// Write the journal, and do nothing further until it is on the disk.
+    /// Write the journal durably before executing the next action.
     Save,
-    /// Gather evidence about this call. `again` is set if the last probe was unclear: wait a little
-    /// first.
+    /// Inspect the machine to determine how far an interrupted job got.
     Probe {
-        /// Name of the call.
+        /// The job's key.
         key: Key,
-        /// The work of the step.
+        /// The kind of job.
         kind: JobKind,
-        /// This is not the first probe.
+        /// Whether the previous probe was inconclusive. If so, the probe is delayed.
         again: bool,
     },
-    /// Decrypt the payload of this call, and feed the result back as an input.
+    /// Decrypt this job's payload and pass the result back as an input.
     Open(Key),
-    /// Make the call.
+    /// Run the job.
     Run {
-        /// Name of the call.
+        /// The job's key.
         key: Key,
-        /// The work of the step.
+        /// The kind of job.
         kind: JobKind,
-        /// Whether it is run from the start, resumed, or abandoned.
+        /// Whether the job is run from the start, resumed, or abandoned.
         mode: Mode,
     },
-    /// Tell the server.
+    /// Send a report to the server.
     Send(Report),
-    /// End this watch; nobody wants it any more.
+    /// Cancel a read-only job (a readiness wait or etcd snapshot) that is no longer requested.
     Cancel(Key),
-    /// Remove these files.
+    /// Delete these temporary credential files.
     Sweep(Vec<String>),
 }

@@ -1,75 +1,80 @@
-//! What to do with a call that an earlier run of the agent left unfinished. The decision rests only
-//! on evidence from the machine.
+//! Decides how to recover a job that an earlier run of the agent left unfinished, based only on the
+//! observed state of the machine.
 
 use crate::instruction::JobKind;
 use crate::report::EtcdMembers;
 
-/// Yes, no, or no answer.
+/// The result of a check that may be inconclusive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Tristate {
-    /// The question was answered, and the answer is yes.
+    /// The condition is true.
     Yes,
-    /// It is not so.
+    /// The condition is false.
     No,
-    /// Nobody could be asked, for now.
+    /// The condition could not be checked.
     #[default]
     Unknown,
 }
 
-/// This machine's place in etcd.
+/// This machine's etcd membership status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Membership {
-    /// The member votes, and its etcd answers with a quorum.
+    /// The machine is a voting member, and its etcd has a quorum.
     Voter,
-    /// It is listed and does not vote yet.
+    /// The machine is a learner that has not been promoted yet.
     Learner,
     /// The machine has no etcd, or another member's list does not contain it.
     Absent,
-    /// Its etcd does not answer, and it may be a voter.
+    /// The local etcd does not respond, and the machine may be a voter.
     #[default]
     Unknown,
 }
 
-/// What the machine shows of the call.
+/// The observed state of the machine after an interrupted job.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Evidence {
-    /// `/etc/kubernetes/admin.conf` exists.
+    /// Whether `/etc/kubernetes/admin.conf` exists.
     pub admin_conf: bool,
-    /// `/etc/kubernetes/kubelet.conf` exists, and the kubelet's own certificate is whole.
+    /// Whether `/etc/kubernetes/kubelet.conf` exists and the kubelet's certificate is intact.
     pub kubelet_conf: bool,
-    /// `/etc/kubernetes/bootstrap-kubelet.conf` exists. kubeadm removes it last on a worker.
+    /// Whether `/etc/kubernetes/bootstrap-kubelet.conf` exists. On a worker, kubeadm deletes it as
+    /// its last action.
     pub bootstrap_conf: bool,
-    /// The API server's manifest exists.
+    /// Whether the API server's static Pod manifest exists.
     pub manifests: bool,
-    /// Any file that kubeadm or the kubelet leaves exists, the above among them.
+    /// Whether any file created by kubeadm or the kubelet exists, including those in the other
+    /// fields.
     pub traces: bool,
-    /// The API server answers ready, asked with `admin.conf`.
+    /// Whether the API server is ready, checked with `admin.conf`.
     pub api_ready: Tristate,
-    /// A worker's own Node exists, asked with `kubelet.conf`.
+    /// Whether a worker's Node object exists, checked with `kubelet.conf`.
     pub node: Tristate,
-    /// Place in etcd.
+    /// The machine's etcd membership status.
     pub membership: Membership,
-    /// What the own etcd answered.
+    /// The member list from the local etcd.
     pub members: Option<EtcdMembers>,
 }
 
-/// What the agent does about an interrupted call.
+/// The recovery decision for an interrupted job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// The call had done its work.
+    /// The job had already completed.
     Completed,
-    /// Make it again: it changed nothing, or may be repeated.
+    /// Run the job again: it changed nothing, or is idempotent.
     Again,
-    /// Only the rest is to be made, which may be repeated.
+    /// Run only the remaining part of the job, which is idempotent.
     Remainder,
-    /// The call cannot be resumed: reset the machine if that is safe, and report the failure.
+    /// The job cannot be resumed: reset the machine if that is safe, and report the failure.
     GiveUp,
-    /// Ask again later.
+    /// The probe was inconclusive: probe again later.
     Unclear,
 }
 
-/// Decides what to do about an unfinished call of `kind`. While `patient`, a missing answer is
-/// waited for. [`Verdict::GiveUp`] permits no reset by itself: the executor needs a proof for that.
+/// Decides how to recover an interrupted job of `kind`. Inconclusive evidence yields
+/// [`Verdict::Unclear`] if `patient` is set, and [`Verdict::GiveUp`] otherwise.
+///
+/// [`Verdict::GiveUp`] alone does not authorise a reset: the executor separately verifies that a
+/// reset is safe.
 pub fn judge(kind: JobKind, evidence: &Evidence, patient: bool) -> Verdict {
     let unknown = if patient { Verdict::Unclear } else { Verdict::GiveUp };
     let is_prepared = evidence.admin_conf && evidence.manifests;
@@ -101,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_step_is_judged_by_its_evidence() {
+    fn verdict_matches_evidence_for_each_job_kind() {
         use Verdict::{Again, Completed, GiveUp, Remainder, Unclear};
         let none = || Evidence { membership: Membership::Absent, ..Evidence::default() };
         let traces = || Evidence { traces: true, ..none() };
@@ -147,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_probe_always_gives_a_verdict() {
+    fn final_probe_is_never_inconclusive() {
         let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
         let memberships = [Membership::Voter, Membership::Learner, Membership::Absent, Membership::Unknown];
         for kind in JobKind::ALL.iter().copied() {

@@ -1,4 +1,4 @@
-//! Reports to the server. They are repeated until the server has recorded them.
+//! Sends job reports to the server, and resends results until they are acknowledged.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +7,8 @@ use crate::journal::State;
 use crate::phase::{Action, Busy, Decider};
 use crate::report::{Outcome, Report};
 
-/// The most old results that are in flight without an acknowledgement. The send queue is bounded,
-/// and the journal may hold hundreds of results.
+/// The maximum number of resent results that may be unacknowledged at once. The send queue is
+/// bounded, and the journal may hold hundreds of results.
 const TOLD_AT_ONCE: usize = 64;
 
 impl Decider {
@@ -27,7 +27,7 @@ impl Decider {
         }
     }
 
-    /// Sends the next results that the server has not recorded.
+    /// Sends the next batch of results that the server has not acknowledged.
     fn tell_untold(&mut self, actions: &mut Vec<Action>) {
         let room = TOLD_AT_ONCE.saturating_sub(self.unacknowledged.len());
         let told: BTreeSet<&Key> = self.unacknowledged.values().collect();

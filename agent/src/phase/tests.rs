@@ -41,7 +41,7 @@ fn key(attempt: u32, step: &str) -> Key {
     Key { attempt, step: step.to_owned() }
 }
 
-/// Drives a phase and remembers what it asked for last.
+/// A test driver for the state machine that keeps the actions of the last input.
 struct Driver {
     phase: Decider,
     actions: Vec<Action>,
@@ -52,7 +52,7 @@ impl Driver {
         Self { phase: Decider::new(journal), actions: Vec::new() }
     }
 
-    /// Attached, and told to do this.
+    /// Creates a driver that is connected and has received `instruction`.
     fn instructed(journal: Journal, instruction: Instruction) -> Self {
         let mut driver = Self::new(journal);
         driver.on(Input::Attached);
@@ -96,7 +96,7 @@ impl Driver {
     }
 }
 
-/// A journal as an agent leaves it that dies in the middle of `kind`.
+/// Returns the journal left by an agent that crashed during a job of `kind`.
 fn interrupted(attempt: u32, step: &str, kind: JobKind) -> Journal {
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(attempt, vec![mk_step(step, kind)]));
     driver.opened();
@@ -104,7 +104,7 @@ fn interrupted(attempt: u32, step: &str, kind: JobKind) -> Journal {
 }
 
 #[test]
-fn a_step_is_opened_written_down_and_only_then_run() {
+fn step_is_decrypted_and_journalled_before_it_runs() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
@@ -120,7 +120,7 @@ fn a_step_is_opened_written_down_and_only_then_run() {
 }
 
 #[test]
-fn steps_wait_for_those_before_them_to_be_recorded() {
+fn step_waits_until_previous_step_is_recorded() {
     let steps = vec![mk_step("prepare", JobKind::JoinPrepare), mk_step("etcd-join", JobKind::JoinEtcd)];
     let mut instruction = mk_instruction(1, steps);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
@@ -133,7 +133,7 @@ fn steps_wait_for_those_before_them_to_be_recorded() {
 }
 
 #[test]
-fn a_gated_or_held_step_is_not_run() {
+fn gated_or_held_step_does_not_run() {
     let gated = Step { open: false, ..mk_step("etcd-join", JobKind::JoinEtcd) };
     assert!(!has_open(&Driver::instructed(Journal::default(), mk_instruction(1, vec![gated])).actions));
     let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
@@ -148,7 +148,7 @@ fn has_open(actions: &[Action]) -> bool {
 }
 
 #[test]
-fn a_failed_step_runs_again_only_in_a_new_attempt() {
+fn failed_step_is_retried_only_in_new_attempt() {
     let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
@@ -163,7 +163,7 @@ fn a_failed_step_runs_again_only_in_a_new_attempt() {
 }
 
 #[test]
-fn a_new_attempt_on_a_machine_left_half_done_resets_it_instead_of_joining() {
+fn new_attempt_resets_partially_joined_machine() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut driver = Driver::instructed(journal, mk_instruction(2, vec![mk_step("prepare", JobKind::JoinPrepare)]));
     assert!(driver.actions.contains(&Action::Sweep(vec!["/k.yaml".to_owned()])), "{:?}", driver.actions);
@@ -173,7 +173,7 @@ fn a_new_attempt_on_a_machine_left_half_done_resets_it_instead_of_joining() {
 }
 
 #[test]
-fn after_a_reset_on_demand_a_new_join_begins_fresh() {
+fn join_starts_fresh_after_requested_reset() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut steps = vec![mk_step("reset", JobKind::Reset), mk_step("prepare", JobKind::JoinPrepare)];
     let mut driver = Driver::instructed(journal, mk_instruction(2, steps.clone()));
@@ -186,7 +186,7 @@ fn after_a_reset_on_demand_a_new_join_begins_fresh() {
 }
 
 #[test]
-fn a_member_is_not_reset_because_a_new_attempt_says_join() {
+fn new_attempt_does_not_reset_cluster_member() {
     let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction(1));
     driver.opened();
@@ -198,13 +198,13 @@ fn a_member_is_not_reset_because_a_new_attempt_says_join() {
 }
 
 #[test]
-fn an_instruction_of_an_attempt_that_is_over_is_not_followed() {
+fn instruction_for_earlier_attempt_is_ignored() {
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(3, Vec::new()));
     assert_eq!(driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("join", JobKind::JoinWorker)]))), []);
 }
 
 #[test]
-fn an_interrupted_step_is_looked_into_before_anything_else() {
+fn interrupted_step_is_probed_first() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let probe = Action::Probe { key: key(1, "join"), kind: JobKind::JoinWorker, again: false };
@@ -216,7 +216,7 @@ fn an_interrupted_step_is_looked_into_before_anything_else() {
 }
 
 #[test]
-fn evidence_of_etcd_goes_with_the_report_of_an_interrupted_join() {
+fn recovered_etcd_join_reports_member_list() {
     let journal = interrupted(1, "etcd-join", JobKind::JoinEtcd);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     let own = EtcdMember { id: "a".to_owned(), name: "n1".to_owned(), peer_urls: Vec::new(), learner: false };
@@ -228,7 +228,7 @@ fn evidence_of_etcd_goes_with_the_report_of_an_interrupted_join() {
 }
 
 #[test]
-fn an_interrupted_step_whose_state_stays_unclear_is_reset_in_the_end() {
+fn inconclusive_probes_eventually_trigger_reset() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let unclear = Evidence { traces: true, kubelet_conf: true, ..Evidence::default() };
@@ -242,7 +242,7 @@ fn an_interrupted_step_whose_state_stays_unclear_is_reset_in_the_end() {
 }
 
 #[test]
-fn a_step_that_failed_without_a_reset_is_probed_in_the_next_attempt() {
+fn unclean_failure_is_probed_in_next_attempt() {
     let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWhole)]);
     let mut driver = Driver::instructed(Journal::default(), instruction(1));
     driver.opened();
@@ -252,7 +252,7 @@ fn a_step_that_failed_without_a_reset_is_probed_in_the_next_attempt() {
 }
 
 #[test]
-fn an_unreadable_payload_does_not_make_a_half_done_machine_clean() {
+fn unreadable_payload_does_not_mark_partial_join_clean() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     driver.fail(&key(1, "etcd-join"), true);
@@ -261,7 +261,7 @@ fn an_unreadable_payload_does_not_make_a_half_done_machine_clean() {
 }
 
 #[test]
-fn a_step_that_was_withdrawn_while_it_was_looked_into_is_not_run() {
+fn step_held_during_probe_does_not_run() {
     let journal = interrupted(1, "join", JobKind::JoinWorker);
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
@@ -271,7 +271,7 @@ fn a_step_that_was_withdrawn_while_it_was_looked_into_is_not_run() {
 }
 
 #[test]
-fn an_agent_that_is_to_end_begins_nothing_and_still_tells_what_ended() {
+fn stopping_agent_reports_results_but_starts_no_jobs() {
     let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::KeepWorker)];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     driver.opened();
@@ -282,7 +282,7 @@ fn an_agent_that_is_to_end_begins_nothing_and_still_tells_what_ended() {
 }
 
 #[test]
-fn waiting_for_the_node_does_not_delay_tasks() {
+fn waiting_for_node_readiness_does_not_block_tasks() {
     let steps = vec![
         mk_step("ready", JobKind::WaitReady),
         mk_step("job-1", JobKind::KeepWorker),
@@ -300,14 +300,14 @@ fn waiting_for_the_node_does_not_delay_tasks() {
 }
 
 #[test]
-fn the_join_comes_before_tasks() {
+fn join_runs_before_tasks() {
     let steps = vec![mk_step("job-1", JobKind::KeepWorker), mk_step("join", JobKind::JoinWorker)];
     let driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
 }
 
 #[test]
-fn a_watch_of_an_attempt_that_is_over_is_ended() {
+fn new_attempt_cancels_previous_readiness_wait() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("ready", JobKind::WaitReady)]));
     driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("ready", JobKind::WaitReady)])));
@@ -318,7 +318,7 @@ fn a_watch_of_an_attempt_that_is_over_is_ended() {
 }
 
 #[test]
-fn a_running_step_is_told_again_on_a_new_stream_with_its_latest_phase() {
+fn running_step_progress_is_resent_after_reconnect() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     driver.opened();
@@ -331,7 +331,7 @@ fn a_running_step_is_told_again_on_a_new_stream_with_its_latest_phase() {
 }
 
 #[test]
-fn a_payload_that_does_not_open_fails_the_step_and_changes_nothing() {
+fn undecryptable_payload_fails_step_without_changes() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let failure = Failure::untouched(Cause::PayloadUnreadable, "x");
@@ -341,7 +341,7 @@ fn a_payload_that_does_not_open_fails_the_step_and_changes_nothing() {
 }
 
 #[test]
-fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
+fn credentials_are_deleted_only_after_whole_join_is_recorded() {
     let steps = vec![
         mk_step("prepare", JobKind::JoinPrepare),
         mk_step("etcd-join", JobKind::JoinEtcd),
@@ -362,7 +362,7 @@ fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
 }
 
 #[test]
-fn a_task_that_is_recorded_and_gone_is_forgotten() {
+fn acknowledged_task_is_pruned_from_journal_once_withdrawn() {
     let mut driver =
         Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::KeepWorker)]));
     driver.opened();
@@ -373,7 +373,7 @@ fn a_task_that_is_recorded_and_gone_is_forgotten() {
 }
 
 #[test]
-fn complete_means_recorded_and_nothing_left_to_tell() {
+fn completion_requires_all_results_acknowledged() {
     let complete = Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::KeepWorker)]) };
     let mut driver = Driver::instructed(Journal::default(), complete);
     assert!(!driver.phase.is_complete());

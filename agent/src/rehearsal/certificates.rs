@@ -1,4 +1,5 @@
-//! The certificates of a rehearsed control plane: only their ends, by the machine's own clock.
+//! The certificates of a simulated control plane. Only their expiry dates are modelled, using the
+//! machine's own clock.
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind, DEFAULT_LIFE_MS, RenewalSettings};
 use muster_common::files;
@@ -11,11 +12,12 @@ use crate::kubeadm::Cause;
 use crate::preflight::ControlPlane;
 use crate::report::Failure;
 
-/// A few of those that a real control plane has.
+/// A subset of the certificates of a real control plane.
 const NAMES: [&str; 3] = ["apiserver.crt", "etcd/peer.crt", "admin.conf"];
 
 impl Rehearsal {
-    /// Its API server stops when a certificate has run out, as a real one does.
+    /// Returns the status of the simulated control plane. Like a real one, its API server stops
+    /// when a certificate expires.
     pub(crate) fn control_plane(&self) -> ControlPlane {
         let kept = self.options.certificates.as_ref().and_then(|file| std::fs::read(file).ok());
         let certificates: Vec<CertificateEnd> =
@@ -24,7 +26,7 @@ impl Rehearsal {
         ControlPlane { certificates, stopped_pods: is_down.then(|| "kube-apiserver".to_owned()).into_iter().collect() }
     }
 
-    /// Makes new ones, if the job is the join of a control plane or a renewal.
+    /// Creates new simulated certificates if the job is a control-plane join or a renewal.
     pub(super) async fn make_certificates(&self, job: &Job, feed: &Feed) -> Result<(), Failure> {
         let is_renewal = job.kind == JobKind::RenewCertificates;
         let is_join = job.kind.ends_join() && job.kind != JobKind::JoinWorker;

@@ -16,7 +16,7 @@ use crate::kubeadm::Cause;
 use crate::preflight::{Finding, Preflight};
 use crate::report::Failure;
 
-/// What upgrades have given the machine; empty until then.
+/// The component versions set by simulated upgrades. Empty before the first upgrade.
 #[derive(Default, Serialize, Deserialize)]
 struct Versions {
     kubelet: String,
@@ -30,7 +30,8 @@ impl Rehearsal {
         kept.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
     }
 
-    /// Returns the fault words for the server. `OldEtcd=` no longer applies after `upgrade-etcd`.
+    /// Returns the fault keywords to report to the server. `OldEtcd=` is omitted after
+    /// `upgrade-etcd`.
     pub(crate) fn reported_faults(&self) -> String {
         let faults = self.faults().unwrap_or_default();
         let applies = |word: &&str| !(word.starts_with("OldEtcd=") && self.versions().has_new_etcd);
@@ -63,7 +64,7 @@ impl Rehearsal {
         let target = || serde_json::from_str::<Target>(&job.argument).unwrap_or_default();
         let mut versions = self.versions();
         match (job.kind, self.value_of("Boots=")) {
-            // From now on it no longer repeats the cluster's version.
+            // Pin the versions, so that they stop following the cluster's version.
             (JobKind::FetchPrograms, _) if versions.kubelet.is_empty() => {
                 versions.kubelet = self.value_of("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
                 versions.api_server = if target().control_plane { versions.kubelet.clone() } else { String::new() };

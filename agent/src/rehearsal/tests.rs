@@ -42,8 +42,8 @@ fn logged(dir: &Path) -> String {
 }
 
 #[tokio::test]
-async fn every_verb_succeeds_and_leaves_one_line() {
-    // A snapshot needs a server: the scenarios have one.
+async fn every_job_kind_succeeds_and_logs_one_line() {
+    // Snapshots need a server, so the scenario tests cover them.
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::TakeSnapshot) {
         let dir = tempfile::tempdir().unwrap();
         let (ended, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
@@ -54,7 +54,7 @@ async fn every_verb_succeeds_and_leaves_one_line() {
 }
 
 #[tokio::test]
-async fn a_join_of_etcd_shows_itself_as_a_voter_and_a_watch_shows_not_ready_first() {
+async fn etcd_join_reports_voter_and_node_starts_not_ready() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { seed: "n1".to_owned(), ..Options::default() };
     let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
@@ -66,7 +66,7 @@ async fn a_join_of_etcd_shows_itself_as_a_voter_and_a_watch_shows_not_ready_firs
 }
 
 #[tokio::test]
-async fn an_injected_failure_comes_at_its_step_and_attempt_only_and_leaves_no_line() {
+async fn injected_failure_affects_only_its_step_and_attempt() {
     let dir = tempfile::tempdir().unwrap();
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let options = Options { failures: vec![failure], ..Options::default() };
@@ -78,7 +78,7 @@ async fn an_injected_failure_comes_at_its_step_and_attempt_only_and_leaves_no_li
 }
 
 #[tokio::test]
-async fn an_interrupted_call_that_had_ended_is_seen_as_done_and_one_that_had_not_is_made_again() {
+async fn interrupted_job_is_rerun_only_if_not_logged() {
     let dir = tempfile::tempdir().unwrap();
     let rehearsal = Rehearsal::new(Options::default());
     let key = Key { attempt: 1, step: "join".to_owned() };
@@ -99,7 +99,7 @@ async fn an_interrupted_call_that_had_ended_is_seen_as_done_and_one_that_had_not
 }
 
 #[tokio::test]
-async fn what_is_done_twice_is_seen_and_a_reset_between_too() {
+async fn log_records_reset_but_not_resumed_step() {
     let dir = tempfile::tempdir().unwrap();
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::GiveUp)).await;
@@ -108,7 +108,7 @@ async fn what_is_done_twice_is_seen_and_a_reset_between_too() {
 }
 
 #[test]
-fn lengths_are_the_same_for_the_same_seed_and_within_bounds() {
+fn phase_durations_are_deterministic_and_bounded() {
     let options = Options { seed: "a".to_owned(), ..Options::default() };
     let key = Key { attempt: 1, step: "join".to_owned() };
     let length = Rehearsal::new(options.clone()).length(&key, "certs");

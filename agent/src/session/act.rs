@@ -1,4 +1,4 @@
-//! Carries out the actions of a step, strictly in order.
+//! Executes the state machine's actions, strictly in order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use crate::session::Session;
 use crate::session::link::Link;
 use crate::wire;
 
-/// The pause before an interrupted call is probed again.
+/// The delay before an interrupted job is probed again.
 const PROBE_AGAIN: Duration = Duration::from_secs(5);
 
 impl Session {
@@ -50,7 +50,7 @@ impl Session {
 
     fn tell(&mut self, report: Report) {
         if self.link.as_ref().is_some_and(|link| !link.tell(report)) {
-            // The server reads nothing any more. The next stream gets everything again.
+            // The send queue is full. Unacknowledged reports are resent on the next stream.
             tracing::warn!("the server does not read; trying the next");
             self.link.as_mut().into_iter().for_each(Link::give_up);
         }

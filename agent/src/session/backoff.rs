@@ -1,16 +1,19 @@
-//! How long to wait before the next server is tried.
+//! Exponential backoff with jitter for connections to servers.
 
 use std::time::Duration;
 
-/// The pause before the second try.
+/// The initial backoff.
 const FIRST: Duration = Duration::from_millis(250);
 
-/// The longest pause. A fleet that comes back is noticed within half a minute.
+/// The maximum backoff, which bounds how long an agent takes to notice that servers are reachable
+/// again.
 const LONGEST: Duration = Duration::from_secs(30);
 
-/// The pause before try number `tries` (from 0), with `servers` servers. Every server is tried once
-/// before the pause doubles. `share` (0 to 255) picks a point in the upper half of the pause, so
-/// that ten thousand machines do not reconnect at the same moment.
+/// Returns the delay before connection attempt `tries` (counted from 0). The delay doubles after
+/// each round over all `servers`.
+///
+/// `share` (0 to 255) selects a jitter between 50% and 100% of the delay, so that agents do not all
+/// reconnect at once.
 pub(super) fn pause(tries: u32, servers: usize, share: u8) -> Duration {
     let Some(before) = tries.checked_sub(1) else {
         return Duration::ZERO;
@@ -20,10 +23,10 @@ pub(super) fn pause(tries: u32, servers: usize, share: u8) -> Duration {
     whole / 2 + whole / 2 * u32::from(share) / 255
 }
 
-/// A random byte; 128 if the system has none to give.
+/// Returns a random byte, or 128 if the random number generator fails.
 pub(super) fn random_share() -> u8 {
     let mut byte = [128];
-    // Without randomness the machines come back together, which is slow but not wrong.
+    // Without jitter, agents reconnect simultaneously, which is slower but still correct.
     let _kept = aws_lc_rs::rand::fill(&mut byte);
     byte[0]
 }
@@ -33,14 +36,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_try_is_at_once_and_each_round_waits_longer() {
+    fn first_attempt_is_immediate_and_backoff_doubles_per_round() {
         assert_eq!(pause(0, 3, 255), Duration::ZERO);
         assert_eq!([1, 2, 3].map(|tries| pause(tries, 3, 255)), [FIRST; 3]);
         assert_eq!(pause(4, 3, 255), FIRST * 2);
     }
 
     #[test]
-    fn the_pause_is_bounded_and_never_none() {
+    fn backoff_is_bounded_and_non_zero() {
         for tries in [1, 5, 100, u32::MAX] {
             for share in [0, 7, 255] {
                 let pause = pause(tries, 1, share);

@@ -1,4 +1,4 @@
-//! The conversation in which a machine without identity proves who it is and waits for its
+//! The client side of enrolment, in which a machine proves possession of its key and waits for a
 //! certificate.
 
 use std::sync::Arc;
@@ -30,50 +30,51 @@ use crate::settings::Token;
 use crate::url::ServerUrl;
 use crate::wire;
 
-/// Version of the conversation.
+/// The version of the enrolment protocol.
 const PROTOCOL: u32 = 2;
 
-/// For so many tries a token is held back while the TPM does not answer. A machine that is let in
-/// without its lasting key has none until its next boot.
+/// The number of attempts for which the token is withheld while the TPM does not respond. A machine
+/// that enrols without its device key has none registered until its next boot.
 const LATE_TRIES_MAX: u32 = 3;
 
-/// How long a conversation lasts.
+/// The waiting policy of an enrolment request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Patience {
-    /// Until an operator has approved or denied the machine.
+    /// Wait until a user approves or denies the machine.
     UntilDecided,
-    /// Only until it is clear that an operator must decide.
+    /// Return as soon as the request is pending approval.
     None,
 }
 
-/// What a fleet answers to a machine that proves its key.
+/// The server's response to an enrolment request.
 pub(super) enum EnrolmentOutcome {
-    /// It is a node, and this is its certificate.
+    /// The machine is enrolled, with this identity and certificate.
     Issued(Box<Identity>),
-    /// An operator has to let it in.
+    /// The machine is waiting for a user's approval.
     Pending,
-    /// Not now, or not with this token.
+    /// The request was rejected, temporarily or because of its token.
     Refused(proto::Refused),
 }
 
-/// A machine that is enrolling.
+/// The client state of an enrolment.
 pub(super) struct Applicant<'a> {
     agent: &'a Agent,
     servers: Vec<ServerUrl>,
-    /// The pin of the fleet root.
+    /// The pin of the fleet's root CA.
     pin: Pin,
     token: Option<Token>,
-    /// Public id of a token that was refused, for the operator.
+    /// The public ID of a rejected token, shown to the approving user.
     refused_token: String,
-    /// The last certificate that was issued for its key, DER.
+    /// The last certificate issued for this key, in DER.
     certificate: Vec<u8>,
     key: IdentityKey,
     number: u64,
     sealing_public_key: Vec<u8>,
-    /// How often the TPM was too late.
+    /// The number of attempts in which the TPM did not respond in time.
     late_tries: AtomicU32,
     tls: Arc<ClientConfig>,
-    /// Ignores certificate dates. Only for showing a machine with a wrong clock to operators.
+    /// A TLS configuration that ignores certificate validity periods. Used only to make a machine
+    /// with a wrong clock visible in the approval queue.
     tls_at_any_time: Arc<ClientConfig>,
 }
 
@@ -84,7 +85,8 @@ impl Drop for Applicant<'_> {
 }
 
 impl<'a> Applicant<'a> {
-    /// With the key of `identity`, or the first one; `token` is to let the machine in.
+    /// Prepares an enrolment with the key of `identity`, or with key number 1 if there is no
+    /// identity. `token` is the enrolment token, if any.
     pub(super) fn new(agent: &'a Agent, identity: Option<&Identity>, token: Option<Token>) -> Result<Self, Error> {
         let removed = identity.into_iter().flat_map(|identity| &identity.removed_servers).map(ToString::to_string);
         // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
@@ -116,13 +118,15 @@ impl<'a> Applicant<'a> {
         self.key.fingerprint()
     }
 
-    /// Asks one server after another until an operator decides. After a refusal it keeps trying,
-    /// because an operator may fix the cause. A refused token is not used again; the machine waits
-    /// for approval instead. With `once` somebody waits for the result, so a refusal is final.
+    /// Retries enrolment across all servers until a certificate is issued.
+    ///
+    /// Rejections are retried too, because an administrator may fix the cause. A rejected token is
+    /// not used again; the machine waits for approval instead. With `once`, a non-retryable
+    /// rejection is final.
     ///
     /// # Errors
-    /// [`Error::Refused`] with `once`, [`Error::Unreachable`] when the settings have a limit, and
-    /// anything that is wrong on the machine itself.
+    /// Returns [`Error::Refused`] with `once`, [`Error::Unreachable`] after `give_up_after`, or an
+    /// error if the identity cannot be stored.
     pub(super) async fn until_issued(mut self) -> Result<Identity, Error> {
         let agent = self.agent;
         let settings = &agent.settings;
@@ -139,7 +143,8 @@ impl<'a> Applicant<'a> {
                     tracing::info!(node = %identity.node_id, fleet = %identity.fleet, "enrolled");
                     return Ok(*identity);
                 }
-                // The server probes whether the machine is there. The answer is to connect again.
+                // The server is checking that the machine is alive. Respond by reconnecting to the
+                // same server.
                 Ok(EnrolmentOutcome::Refused(refused)) if refused.reason() == Reason::Probe => {
                     (offset, tries, unreachable_since) = (at.wrapping_sub(1), 1, Instant::now());
                 }
@@ -168,15 +173,15 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// If the token does not admit the machine, the machine asks without it, so that operators see
-    /// it.
+    /// Drops a rejected token, so that the machine retries without it and appears in the approval
+    /// queue.
     async fn after_refusal(&mut self, refused: &proto::Refused, at: usize) {
         let waits_for_name = refused.reason() == Reason::NameTaken;
         let Some(token) = self.token.take_if(|_| is_about_token(refused) || waits_for_name) else { return };
         token.id().clone_into(&mut self.refused_token);
         if waits_for_name {
-            // The token will work once the name is free. The next try learns the result of this
-            // call.
+            // Enter the approval queue, but keep the token: it works once the name is free. The
+            // next attempt observes this request's result.
             let _seen = Box::pin(self.ask(at, Patience::None)).await;
             self.token = Some(token);
         } else {
@@ -184,7 +189,7 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// Asks the server with index `at`, modulo the number of servers.
+    /// Sends an enrolment request to the server at index `at`, modulo the number of servers.
     pub(super) async fn ask(&self, at: usize, patience: Patience) -> Result<EnrolmentOutcome, LinkError> {
         let server = self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol("no server was given"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
@@ -198,7 +203,7 @@ impl<'a> Applicant<'a> {
             Err(error) => match error.day_of_clock() {
                 Some(day) => {
                     tracing::error!(%error, "this machine can't go on before its clock is set");
-                    // The servers learn only the day. The machine's screen shows the time too.
+                    // Servers receive only the date. The local console also shows the time.
                     self.agent.status.tell(|now| now.message = error.to_string());
                     self.be_seen(server, day).await
                 }
@@ -207,8 +212,9 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// Enters the approval queue although this machine's clock makes every certificate invalid, so
-    /// that an operator sees it. It accepts nothing from the server and proves no token.
+    /// Enters the approval queue even though this machine's clock makes every certificate appear
+    /// invalid, so that a user can see the problem. Accepts no certificate from the server and
+    /// sends no token proof.
     async fn be_seen(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
         self.converse(channel, Patience::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
@@ -234,7 +240,8 @@ impl<'a> Applicant<'a> {
                     fleet = Some(challenge.fleet.clone());
                     let (proof, is_late) = self.proof(challenge, wrong_clock.clone()).await?;
                     if is_late {
-                        // It enters the queue, and asks again: the TPM may have answered by then.
+                        // Enter the queue without waiting, then retry: the TPM may have responded
+                        // by then.
                         patience = Patience::None;
                     }
                     send(Said::Proof(proof))?;
@@ -255,7 +262,8 @@ impl<'a> Applicant<'a> {
         Err(LinkError::Closed)
     }
 
-    /// The proof, and whether the TPM was too late for it.
+    /// Builds the signed response to `challenge`. The boolean is `true` if the TPM did not respond
+    /// in time.
     async fn proof(
         &self,
         challenge: proto::Challenge,
@@ -326,7 +334,7 @@ impl<'a> Applicant<'a> {
     }
 }
 
-/// Whether another token, or none, may get another answer.
+/// Checks whether the token caused the rejection, so that a request without it may succeed.
 fn is_about_token(refused: &proto::Refused) -> bool {
     matches!(
         refused.reason(),

@@ -1,6 +1,5 @@
-//! Looks at a machine that has joined: at its kubelet and its control plane, and whether its
-//! programs or kubeadm's files were written. The servers hear of it only when something differs, by
-//! a new preflight report.
+//! Monitors a joined machine: its kubelet, its control plane, and changes to its binaries and
+//! kubeadm's files. A new preflight report is sent only when something has changed.
 
 use std::time::Duration;
 
@@ -9,24 +8,25 @@ use tokio::time::Instant;
 use super::{Event, Session};
 use crate::preflight::{KUBELET_DOWN, Preflight};
 
-/// The least time between two looks. An idle agent wakes a little less often.
+/// The minimum interval between checks. An idle agent ticks slightly less often than this.
 const EVERY: Duration = Duration::from_secs(4);
-/// The same for the control plane. That look reads a dozen files and the list of processes.
+/// The minimum interval between control plane checks, which read about a dozen files and the
+/// process list.
 const CONTROL_PLANE_EVERY: Duration = Duration::from_secs(9);
 
-/// The last look.
+/// The times and results of the latest checks.
 #[derive(Default)]
 pub(super) struct KubeletWatch {
     at: Option<Instant>,
     was_down: bool,
     control_plane_at: Option<Instant>,
     stamp: u64,
-    /// The stamp of the files from which a report was last made.
+    /// The hash of the monitored files at the time of the last report.
     reported: u64,
 }
 
 impl Session {
-    /// Begins a look if one is due.
+    /// Starts the kubelet, control plane and file checks if they are due.
     pub(super) fn look_at_kubelet(&mut self, now: Instant) {
         let is_due = self.kubelet.at.is_none_or(|at| now >= at + EVERY);
         if !(is_due && self.link.is_some() && self.phase.journal().joined && self.phase.is_idle()) {
@@ -44,8 +44,8 @@ impl Session {
         self.tasks.spawn(async move { drop(events.send(Event::KubeletDown(executor.lacks_kubelet().await)).await) });
     }
 
-    /// Makes a new report once files have changed, have stayed the same since the look before, and
-    /// no kubeadm runs. Nobody is to act on half an upgrade.
+    /// Refreshes the preflight report once changed files have been stable for 2 checks and kubeadm
+    /// is not running. This avoids reporting a partial upgrade.
     fn look_at_files(&mut self) {
         let stamp = self.agent.executor.stamp();
         let has_settled = std::mem::replace(&mut self.kubelet.stamp, stamp) == stamp;
@@ -57,8 +57,8 @@ impl Session {
         }
     }
 
-    /// A report that is made for another reason while kubeadm runs keeps the versions of the last
-    /// one. Another report follows.
+    /// Replaces the versions in `report` with the previously reported ones while kubeadm is
+    /// running, and schedules another report. This avoids reporting a partial upgrade.
     pub(super) fn without_half_upgrade(&mut self, report: Preflight) -> Preflight {
         if !(report.joined && self.agent.executor.is_kubeadm_at_work()) {
             return report;
@@ -68,8 +68,8 @@ impl Session {
         Preflight { kubeadm_version, api_server_version, upgraded_ms, ..report }
     }
 
-    /// Makes a new report if the last one is wrong. It takes two looks in a row to call a kubelet
-    /// down, so that one which restarts is not reported.
+    /// Refreshes the preflight report if the kubelet's status has changed. The kubelet counts as
+    /// down only after 2 consecutive failed checks, so that a restart is not reported.
     pub(super) fn on_kubelet(&mut self, is_down: bool) {
         let was_down = std::mem::replace(&mut self.kubelet.was_down, is_down);
         let is_reported = self.preflight.finding(KUBELET_DOWN).is_some();

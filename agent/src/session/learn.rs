@@ -1,5 +1,5 @@
-//! Stores what the fleet says about its servers, for when the machine must find them on its own,
-//! and what it requires of the machine.
+//! Persists the configuration that servers send: their addresses, the removed servers and the
+//! preflight requirements.
 
 use tokio::time::Instant;
 
@@ -10,8 +10,8 @@ use crate::instruction::Instruction;
 use crate::preflight::{self, Requirements};
 
 impl Session {
-    /// Repeats the preflight checks at once if the instruction has other requirements than the
-    /// last.
+    /// Applies the instruction's preflight requirements if they have changed, and schedules the
+    /// checks to run immediately.
     pub(super) fn learn_requirements(&mut self, next: &Instruction) {
         let last = self.phase.instruction();
         if last.is_some_and(|last| next.requirements.is_none() || last.requirements == next.requirements) {
@@ -24,14 +24,16 @@ impl Session {
                 told.clone()
             }
             None if next.complete => preflight::remembered(state_dir),
-            // An older server does not say which checks the cluster file turns off.
+            // An older server does not send the checks that the cluster file disables, so ignore
+            // all of them.
             None => Requirements { ignored: vec!["all".to_owned()], ..Requirements::default() },
         };
         self.agent.executor.require(Some(requirements));
         self.clocks.preflight_at = Instant::now();
     }
 
-    /// A key in the firmware is bound by a renewal, so one is due when the fleet begins to want it.
+    /// Schedules an immediate certificate renewal when the server starts requesting a firmware key,
+    /// because renewal binds that key to the node.
     pub(super) fn learn_of_firmware_key(&mut self, is_wanted: bool) {
         let was_wanted = std::mem::replace(&mut self.wants_firmware_key, is_wanted);
         if is_wanted && !was_wanted && self.agent.settings.lasting_key.variables.is_some() {
@@ -49,7 +51,7 @@ impl Session {
         Ok(())
     }
 
-    /// Stores the ids of removed servers, and disconnects if the current server is one of them.
+    /// Stores the IDs of removed servers, and disconnects if the current server is one of them.
     pub(super) fn learn_removed(&mut self, removed: &[u64]) -> Result<(), Error> {
         let known = self.identity.removed_servers.len();
         self.identity.removed_servers.extend(removed);

@@ -1,5 +1,5 @@
-//! An agent from start to end: it enrols, runs as a node, and enrols again if the fleet no longer
-//! knows that node.
+//! The agent's lifecycle: it enrols, runs a session, and enrols again if the fleet no longer
+//! recognises its node.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::state_lock::StateLock;
 use crate::status::StatusFile;
 use crate::url::ServerUrl;
 
-/// What does not change while the process runs.
+/// The state that all sessions of one agent run share.
 #[derive(Clone)]
 pub(super) struct Agent {
     pub(super) settings: Arc<Settings>,
@@ -27,17 +27,19 @@ pub(super) struct Agent {
     pub(super) keyring: Keyring,
     pub(super) lasting_key: LastingKey,
     pub(super) facts: Facts,
-    /// For the machine's screen.
+    /// The status shown on the local console.
     pub(super) status: StatusFile,
-    /// A random id of this run of the agent.
+    /// A random ID for this run of the agent.
     pub(super) instance: u64,
 }
 
-/// Runs the agent until its node is Ready (with `once`), or `shutdown` is cancelled. Several agents
-/// may run in one process, each with a state directory of its own.
+/// Runs the agent until `shutdown` is cancelled or, with `once`, until its node is Ready. Several
+/// agents may run in one process if each has its own state directory.
 ///
 /// # Errors
-/// [`Error`]; its [`Error::exit_code`] says which kind.
+/// Returns an [`Error`] if the local state is unusable, no server is reachable within
+/// `give_up_after`, or, with `once`, the machine is rejected or its join fails. See
+/// [`Error::exit_code`].
 pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationToken) -> Result<Outcome, Error> {
     let instance = new_instance();
     let lock = StateLock::take(&settings.state_dir, instance)?;
@@ -46,7 +48,7 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     settings.remember()?;
     let lasting_key = LastingKey::at(&settings.lasting_key);
     if keyring.identity()?.is_none() {
-        // The TPM works while facts are read, keys are made and a server is looked for.
+        // Derive the TPM key concurrently with reading facts, generating keys and connecting.
         lasting_key.prepare();
     }
     let facts = settings.facts();
@@ -61,7 +63,7 @@ fn new_instance() -> u64 {
     let mut bytes = [0; 8];
     match aws_lc_rs::rand::fill(&mut bytes) {
         Ok(()) => u64::from_ne_bytes(bytes).max(1),
-        // Without randomness, the process id at least tells two agents on one machine apart.
+        // Without randomness, the process ID at least distinguishes agents on the same machine.
         Err(_) => u64::from(std::process::id()),
     }
 }
@@ -76,8 +78,8 @@ impl Agent {
             let identity = match stored {
                 Some(identity) if is_known && is_of_fleet => identity,
                 stored => tokio::select! {
-                    // A token admits a machine only once. After a removal, an operator must approve
-                    // it again.
+                    // A token admits a machine only once. After its node is removed, it needs
+                    // manual approval.
                     identity = self.enrol(stored.as_ref(), !is_of_fleet) => identity?,
                     () = shutdown.cancelled() => return Ok(Outcome::Stopped),
                 },
@@ -93,7 +95,7 @@ impl Agent {
         }
     }
 
-    /// Enrols with the key that the machine has.
+    /// Enrols with the machine's existing key, generating one if necessary.
     async fn enrol(&self, stored: Option<&Identity>, with_token: bool) -> Result<Identity, Error> {
         let token = self.settings.token.clone().filter(|_| with_token);
         let applicant = enrol::Applicant::new(self, stored, token)?;
@@ -107,7 +109,7 @@ impl Agent {
         work.instrument(span).await
     }
 
-    /// Puts its key on the machine's screen, while it looks for a server.
+    /// Shows the key fingerprint on the local console while the agent connects to a server.
     fn tell_of_key(&self, key: &Pin, phase: &str) {
         self.status.tell(|now| {
             now.key = key.to_string();
@@ -116,12 +118,13 @@ impl Agent {
         });
     }
 
-    /// Id of the node that the machine was last; empty if it was none.
+    /// Returns the machine's most recent node ID, or an empty string if it has never enrolled.
     pub(super) fn last_node(&self) -> Result<String, JournalError> {
         Ok(JournalFile::in_dir(&self.settings.state_dir).load()?.node)
     }
 
-    /// The journal of this node. If the machine was another node before, a new journal is started.
+    /// Loads the journal for this node. Starts a new journal if the stored one belongs to a
+    /// different node ID.
     pub(super) fn journal_of(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {
         let stored = file.load()?;
         let was_another = !stored.node.is_empty() && stored.node != identity.node_id;
@@ -134,7 +137,8 @@ impl Agent {
         Ok(journal)
     }
 
-    /// Enrolment listeners: those that the agent was told of, then those that the fleet named.
+    /// Returns the enrolment listeners: first the configured ones, then those received from the
+    /// fleet.
     pub(super) fn enrolment_urls(&self, identity: Option<&Identity>) -> Vec<ServerUrl> {
         let mut urls = self.settings.servers.clone();
         let named = identity.into_iter().flat_map(|identity| &identity.enrolment_urls);

@@ -1,4 +1,4 @@
-//! The one stream to a server: dialled, read, written, and given up.
+//! The agent's stream to a server: connecting, receiving, sending and closing.
 
 mod server_order;
 
@@ -39,34 +39,33 @@ use crate::url::ServerUrl;
 use crate::wire;
 use server_order::{ServerOrder, node_urls};
 
-/// The capacity of the send queue. If it is full the stream is given up; reports are resent on the
-/// next one.
+/// The capacity of the send queue. If it fills up, the stream is closed and reports are resent on
+/// the next one.
 const SAY_WAITING: usize = 256;
 
-/// A server that took the connection answers the stream within this, or is stuck.
+/// The timeout for a connected server to accept the stream.
 const ANSWER_LIMIT: Duration = Duration::from_secs(15);
 
-/// After this many rejections of its certificate, with no success in between, the machine proves
-/// its key at an enrolment listener. The certificate has probably expired, or the fleet was
-/// restored under a new id.
+/// The number of consecutive certificate rejections after which the machine enrols again with its
+/// key. The certificate has probably expired, or the fleet was restored under a new ID.
 const REJECTIONS_MAX: u32 = 3;
 
 /// After this many failed rounds over all known node listeners, the machine asks an enrolment
 /// listener for their addresses.
 const ROUNDS_MAX: usize = 3;
 
-/// The extra pause after another agent took over the stream. Without it the two would do nothing
-/// but take it from each other.
+/// The extra backoff after another agent took over the stream. Without it, the 2 agents would keep
+/// displacing each other.
 const YIELD: Duration = Duration::from_secs(5);
 
-/// The most lines per message and bytes per line that a server accepts.
+/// The server's limits on lines per message and bytes per line.
 const LINES_PER_MESSAGE: usize = 100;
 const LINE_BYTES_MAX: usize = 1024;
 
-/// Lines kept while no server is attached, the newest.
+/// The number of most recent output lines buffered while disconnected.
 const LINES_KEPT: usize = 400;
 
-/// What a server says.
+/// A message received from the server.
 pub(super) enum Incoming {
     Instruction(proto::Instruction),
     Ack(u64),
@@ -74,12 +73,12 @@ pub(super) enum Incoming {
     Welcome { node_urls: Vec<String>, enrolment_urls: Vec<String>, offset_ms: i64, root_pin: String },
 }
 
-/// An open stream.
+/// An open stream to a server.
 pub(super) struct Link {
     pub(super) server: ServerUrl,
-    /// Which server of the fleet it is.
+    /// The server's ID.
     pub(super) number: String,
-    /// The successor of the root that this machine trusts, if the server presented one.
+    /// The successor of the currently trusted root CA, if the server presented one.
     pub(super) next_root: Option<CertificateDer<'static>>,
     pub(super) channel: Channel,
     say: mpsc::Sender<proto::AgentMessage>,
@@ -88,7 +87,7 @@ pub(super) struct Link {
 }
 
 impl Link {
-    /// The next thing that the server says.
+    /// Waits for the next message from the server. Liveness probes are answered internally.
     pub(super) async fn next(&mut self) -> Result<Incoming, LinkError> {
         loop {
             if self.given_up {
@@ -134,13 +133,13 @@ impl Link {
         self.say.try_send(proto::AgentMessage { message: Some(message) }).is_ok()
     }
 
-    /// The next read ends the stream.
+    /// Marks the stream as closed, so that the next read fails.
     pub(super) const fn give_up(&mut self) {
         self.given_up = true;
     }
 }
 
-/// Lines of output that wait to be sent.
+/// A bounded buffer of job output lines to send to the server.
 #[derive(Default)]
 pub(super) struct Lines {
     waiting: VecDeque<(Key, String)>,
@@ -154,7 +153,8 @@ impl Lines {
         self.waiting.push_back((key, clip(&line, LINE_BYTES_MAX)));
     }
 
-    /// Sends the waiting lines. They are best effort: what does not fit into the queue is dropped.
+    /// Sends the buffered lines. Delivery is best effort: lines that do not fit into the queue are
+    /// dropped.
     pub(super) fn send(&mut self, link: &Link) {
         while let Some((key, line)) = self.waiting.pop_front() {
             let mut lines = vec![line];
@@ -170,21 +170,22 @@ impl Lines {
     }
 }
 
-/// How an attempt to reach a server went.
+/// The result of a connection attempt.
 pub(super) struct Dialled {
     /// The stream, and the preflight report that was sent over it.
     pub(super) link: Result<(Link, Preflight), LinkError>,
-    /// Set when the machine proved its key, whether or not the server was reached after that.
+    /// The new identity, if the machine enrolled again. It is set even if the connection then
+    /// failed.
     pub(super) identity: Option<Identity>,
 }
 
-/// An attempt to reach a server. Its error ends the agent.
+/// A connection attempt in progress. An error from this future is fatal to the agent.
 pub(super) type Dialling = Pin<Box<dyn Future<Output = Result<Dialled, Error>> + Send>>;
 
 /// Chooses which server to dial, and when.
 pub(super) struct Dialler {
     order: ServerOrder,
-    /// Picks the enrolment listener, if one is asked.
+    /// The index of the enrolment listener to use if the machine has to enrol again.
     offset: usize,
     tries: u32,
     rejections: u32,
@@ -193,21 +194,21 @@ pub(super) struct Dialler {
 
 impl Default for Dialler {
     fn default() -> Self {
-        // So that a fleet's machines spread over its servers.
+        // Start at random servers to spread the fleet's agents across them.
         let order = ServerOrder::new(random_share(), random_share());
         Self { order, offset: usize::from(random_share()), tries: 0, rejections: 0, yields: false }
     }
 }
 
 impl Dialler {
-    /// Called when a server has sent a message.
+    /// Resets the backoff after a message from a server.
     pub(super) fn reached(&mut self) {
         self.order.reached(random_share());
         self.tries = 0;
         self.rejections = 0;
     }
 
-    /// A server could not be reached, or was lost.
+    /// Records a failed connection attempt or a lost connection.
     pub(super) fn failed(&mut self, error: &LinkError) {
         self.tries = self.tries.saturating_add(1);
         self.offset = self.offset.wrapping_add(1);
@@ -216,7 +217,7 @@ impl Dialler {
         tracing::debug!(%error, tries = self.tries, "no stream");
     }
 
-    /// Begins to dial the next server.
+    /// Starts a connection attempt to the next server, after the current backoff.
     pub(super) fn dial(&mut self, session: &Session) -> Dialling {
         let agent = session.agent.clone();
         let urls = node_urls(&session.identity, &agent.settings);
@@ -246,7 +247,7 @@ struct Dial {
     /// The index of the node listener.
     server: usize,
     offset: usize,
-    /// Whether to ask an enrolment listener first.
+    /// Whether to contact an enrolment listener first.
     asks: bool,
     agent: Agent,
     identity: Identity,
@@ -265,7 +266,7 @@ impl Dial {
                 Err(error @ (LinkError::Refused { .. } | LinkError::NotThisNode)) => {
                     return Ok(Dialled { link: Err(error), identity });
                 }
-                // A node listener may be there all the same.
+                // A node listener may still be reachable.
                 Err(error) => tracing::warn!(%error, "this enrolment listener does not answer"),
             }
         }
@@ -302,7 +303,8 @@ impl Dial {
     }
 }
 
-/// The TLS configuration with the machine's certificate. It accepts only voters of its fleet.
+/// Builds the TLS configuration with the machine's client certificate. It accepts only voters of
+/// the machine's fleet.
 pub(super) fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
     let shown = keyring.key(identity.key)?.with_chain(identity.chain()?);
     let verifier = identity.server_verifier()?;
@@ -344,7 +346,8 @@ async fn attach(
     Ok(Link { server: server.clone(), number, next_root, channel, say, stream, given_up: false })
 }
 
-/// The current instruction of an enrolled machine, for people to read; nothing is done about it.
+/// Connects as an enrolled machine and returns the current instruction without executing it. Used
+/// by `muster-agent plan`.
 pub(crate) async fn first_instruction(
     settings: &Settings,
     keyring: &Keyring,
@@ -352,8 +355,8 @@ pub(crate) async fn first_instruction(
     preflight: &Preflight,
 ) -> Result<proto::Instruction, Error> {
     let config = tls(identity, keyring)?;
-    // Use the instance id of the running agent, if there is one. That agent then gives way for a
-    // moment, and the server does not take the two for rivals.
+    // Reuse the running agent's instance ID, if any. That agent is then briefly disconnected, and
+    // the server does not report a cloned identity.
     let instance = StateLock::instance(&settings.state_dir).unwrap_or_default();
     let hello = hello(&settings.facts(), preflight, identity.generation, false, instance);
     let mut last = "no server was given".to_owned();

@@ -1,5 +1,5 @@
-//! Checks the readiness of a control plane's etcd and API server. The check also runs during a
-//! join and during other jobs, which are exactly what hangs when etcd loses its quorum.
+//! Checks the readiness of a control plane's etcd and API server. The check also runs during joins
+//! and other jobs, because those hang when etcd loses its quorum.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use super::{Event, Session};
 use crate::clock::unix_ms;
 use crate::preflight::Preflight;
 
-/// The least time between checks while they pass.
+/// The minimum interval between checks while they pass.
 const INTERVAL: Duration = Duration::from_secs(9);
-/// The least time between checks after one has failed.
+/// The minimum interval between checks after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(4);
 
 /// The results of the latest checks.
@@ -46,7 +46,7 @@ impl Session {
         (*started, *check) = (Some(now), Some(AbortOnDropHandle::new(tokio::spawn(task))));
     }
 
-    /// Records the result of a check, and reports it if the server has a different one.
+    /// Records the result of a check, and reports it if it differs from the last report.
     pub(super) fn on_readiness(&mut self, failed: Vec<String>) {
         self.readiness.record(failed);
         if self.readiness.unready != self.preflight.unready_pods {
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pod_is_unready_after_two_failures_in_a_row_and_ready_after_one_success() {
+    fn pod_is_unready_after_two_failures_and_ready_after_one_success() {
         let mut readiness = Readiness::default();
         let unready = [true, false, true, true, true, false].map(|fails| {
             readiness.record(Vec::from_iter(fails.then(|| "etcd".to_owned())));

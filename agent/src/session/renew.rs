@@ -1,4 +1,5 @@
-//! Renews the certificate with a new key, which is on disk before it is sent anywhere.
+//! Renews the agent's certificate with a new key, which is written to disk before the request is
+//! sent.
 
 use muster_proto::join::v1::RenewRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
@@ -28,8 +29,8 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// The schedule for this certificate. `offset_ms` is how far this machine's clock is ahead, as
-    /// last reported by a server.
+    /// Creates the renewal schedule for the certificate of `identity`. `offset_ms` is how far this
+    /// machine's clock is ahead of the servers'.
     pub(super) fn of(identity: &Identity, offset_ms: i64) -> Result<Self, KeyError> {
         let validity = identity.validity()?;
         let at_ms = renew_at_ms(validity, random_share());
@@ -79,8 +80,8 @@ impl Schedule {
     }
 }
 
-/// Begins a renewal over the connection of `link`; its result comes as an event. With
-/// `wants_firmware_key`, a machine without a TPM makes its lasting key for it.
+/// Starts a renewal over the connection of `link`. The result is sent as an event. With
+/// `wants_firmware_key`, a machine without a TPM first creates its device key in the firmware.
 pub(super) fn begin(
     link: &Link,
     (agent, wants_firmware_key): (&Agent, bool),
@@ -96,7 +97,8 @@ pub(super) fn begin(
     tasks.spawn(work.in_current_span());
 }
 
-/// The next key has the next number, so a repeat after a crash shows the server the same key.
+/// Requests a certificate for the next key. Keys are numbered sequentially, so a retry after a
+/// crash presents the same key.
 async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Identity) -> Result<Identity, String> {
     let (keyring, number) = (&agent.keyring, identity.key + 1);
     let key = keyring.key(number).map_err(|error| error.to_string())?;

@@ -1,5 +1,5 @@
-//! Gives servers the evidence by which they detect a rollback of their data or a jump of their
-//! clock.
+//! Reports the last seen Raft log position and the local time, which servers use to detect a
+//! rollback of their data or a clock jump.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,11 +10,11 @@ use super::Session;
 
 const POSITION_FILE: &str = "log-position";
 
-/// The shortest interval between two clock reports. It is below the idle tick of five seconds, so
-/// a report arrives within the ten seconds after which the servers accept a jump of their clock.
+/// The minimum interval between clock reports. It is below the idle tick of 5 seconds, so a report
+/// arrives within the 10 seconds after which servers accept a clock jump.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Reads the log position that a server has sent last; empty if there is none.
+/// Reads the last log position received from a server. Returns an empty vector if there is none.
 pub(super) fn stored_position(state_dir: &Path) -> Vec<u8> {
     std::fs::read(state_dir.join(POSITION_FILE)).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! The orderly end.
+//! Graceful shutdown of a session.
 
 use std::time::Duration;
 
@@ -10,18 +10,19 @@ use crate::phase::Input;
 use crate::report::Ended;
 use crate::session::Session;
 
-/// The longest that a stop waits for a job. It exceeds the timeout of any one kubeadm or package
-/// manager call. `TimeoutStopSec` in `muster-agent.service` must exceed it in turn.
+/// The maximum time that a shutdown waits for a job. It exceeds the timeout of any single kubeadm
+/// or package manager call. `TimeoutStopSec` in `muster-agent.service` must exceed it in turn.
 const STOP_LIMIT: Duration = Duration::from_secs(45 * 60);
-/// How long tasks may take to end once they were told to.
+/// The timeout for cancelled tasks to finish.
 const TASKS_LIMIT: Duration = Duration::from_secs(15);
-/// How long the server may take to end the stream after a goodbye.
+/// The timeout for the server to close the stream after a `Goodbye` message.
 const GOODBYE_LIMIT: Duration = Duration::from_secs(1);
 
 /// A stop that is in progress. The session keeps running meanwhile, and starts no new job.
 pub(super) struct Stopping {
     began: Instant,
-    /// When the running job is cancelled. Its journal entry makes the next run resume it.
+    /// The time at which the running job is cancelled. The next run resumes the job from its
+    /// journal entry.
     cancel_at: Instant,
 }
 
@@ -32,7 +33,7 @@ impl Session {
         let began = Instant::now();
         self.stopping = Some(Stopping { began, cancel_at: began + self.agent.settings.grace });
         self.step(Input::Stopping)?;
-        // This job waits for the very end that has begun, and would only delay it.
+        // A reboot job waits for this shutdown, so waiting for that job would only delay it.
         let entries = &self.phase.journal().entries;
         let reboots = |key| entries.get(key).is_some_and(|entry| entry.kind == JobKind::Reboot);
         self.stops.iter().filter(|(key, _)| reboots(*key)).for_each(|(_, stop)| stop.cancel());
@@ -67,10 +68,10 @@ impl Session {
         }
     }
 
-    /// Tells the server that this end is meant, and waits until it has ended the stream.
+    /// Notifies the server of an intentional disconnect, and waits for it to close the stream.
     pub(super) async fn say_goodbye(&mut self, finished: bool) {
         let Some(mut link) = self.link.take().filter(|link| link.tell_goodbye(finished)) else { return };
-        // A server that does not answer, or does not know the message, must not delay a shutdown.
+        // An unresponsive or older server must not delay the shutdown.
         let _ = timeout(GOODBYE_LIMIT, async { while link.next().await.is_ok() {} }).await;
     }
 
@@ -88,7 +89,7 @@ impl Session {
     }
 }
 
-/// Dropping a running agent cancels its calls, as the end of the process would.
+/// Dropping the session cancels its jobs, as exiting the process would.
 impl Drop for Session {
     fn drop(&mut self) {
         for stop in self.stops.values() {
@@ -102,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_unit_signals_only_the_agent_and_outwaits_its_stop() {
+    fn systemd_unit_signals_only_agent_and_allows_graceful_stop() {
         let unit = include_str!("../../../deploy/systemd/muster-agent.service");
         let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
         assert_eq!(value("KillMode="), "mixed");

@@ -12,22 +12,22 @@ use crate::error::Error;
 use crate::executor::Executor;
 use crate::preflight::Preflight;
 
-/// How often lines are sent and timers are checked while something is under way.
+/// The tick interval while the agent is busy or disconnected.
 const TICK: Duration = Duration::from_millis(500);
-/// How often timers are checked while idle. The agent is idle most of the time and should not load
-/// its machine.
+/// The tick interval while the agent is idle, which is most of the time. It is longer to keep the
+/// load low.
 const IDLE_TICK: Duration = Duration::from_secs(5);
 
-/// How often the preflight checks are repeated on a machine that is not a member, so that fixes are
-/// noticed.
+/// The interval of the preflight checks on a machine that has not joined, so that fixes are
+/// detected.
 pub(super) const PREFLIGHT_AGAIN: Duration = Duration::from_secs(30);
 
-/// With `once`: how long a join may stay failed before the agent gives up. The server retries
-/// within five minutes at most; if it has not by then, it is waiting for an operator.
+/// The time after which an agent with `once` gives up on a failed join. The server retries within 5
+/// minutes; a join that stays failed for longer needs an administrator.
 const FAILED_PATIENCE: Duration = Duration::from_secs(6 * 60);
 
 impl Session {
-    /// When [`Self::on_tick`] has something to do next.
+    /// Returns the time at which [`Self::on_tick`] should run next.
     pub(super) fn next_tick(&self, ticked: Instant) -> Instant {
         let is_quiet = self.link.is_some() && self.phase.is_idle() && self.stops.is_empty();
         if !is_quiet || self.agent.settings.once {

@@ -25,18 +25,18 @@ use crate::executor::Executor;
 use crate::kubeadm::Kubeadm;
 use crate::url::ServerUrl;
 
-/// The most tunnels in use. At this limit no call is offered, because a refusal would look like an
-/// outage of the target.
+/// The maximum number of tunnels in use. At this limit no call is offered, because a rejection
+/// would look like an outage of the target.
 const TUNNELS_MAX: usize = 32;
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
-/// How often to dial an address that leads to several servers before backing off.
+/// The number of attempts to reach a specific server through a shared address before backing off.
 const DIALS_MAX: usize = 8;
 
 /// The tunnels of a session. Dropping it ends them all.
 pub(super) struct Tunnels {
     offering: Option<AbortOnDropHandle<()>>,
     permits: Arc<Semaphore>,
-    /// Ends the tunnels in use, by server ID.
+    /// The cancellation tokens of the tunnels in use, by server ID.
     stops: BTreeMap<String, CancellationToken>,
 }
 

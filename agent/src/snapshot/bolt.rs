@@ -1,9 +1,9 @@
-//! Checks a snapshot of etcd: a database of bbolt, then its SHA-256. `etcdutl snapshot status` does
-//! not compare the checksum. And etcd computes it over whatever its file holds, so the database is
-//! walked too.
+//! Verifies an etcd snapshot, which is a bbolt database followed by its SHA-256. `etcdutl snapshot
+//! status` does not verify that checksum. etcd computes the checksum even over a corrupt database,
+//! so the page tree is validated too.
 //!
-//! The layout is that of bbolt's format 2 (go.etcd.io/bbolt, internal/common), in the byte order of
-//! this machine. Only headers and keys are read, so a large value takes no memory.
+//! The layout is bbolt's format 2 (go.etcd.io/bbolt, internal/common), in native byte order. Only
+//! headers and keys are read, so large values use no memory.
 
 use std::fs::File;
 use std::io;
@@ -12,23 +12,23 @@ use std::os::unix::fs::FileExt as _;
 use sha2::{Digest as _, Sha256};
 
 pub(super) const MAGIC: u32 = 0xED0C_DAED;
-/// Bytes of a page's header, of one of its elements, and of a bucket's header.
+/// The size in bytes of a page header, a page element and a bucket header.
 pub(super) const HEADER: usize = 16;
-/// Bytes of a meta page's fields before their checksum.
+/// The size in bytes of a meta page's fields before their checksum.
 pub(super) const META_FIELDS: usize = 56;
 const BRANCH: u16 = 1;
 pub(super) const LEAF: u16 = 2;
-/// The bucket that has all versions of all keys, by revision.
+/// The bucket in which etcd stores all versions of all keys, indexed by revision.
 pub(super) const KEY_BUCKET: &[u8] = b"key";
-/// bbolt's longest key.
+/// bbolt's maximum key length in bytes.
 const KEY_BYTES_MAX: u32 = 32_768;
-/// Far deeper than a tree of any real size.
+/// The maximum tree depth, far above that of any real database.
 const DEPTH_MAX: u32 = 32;
 
-/// Returns the revision of the last change in the snapshot.
+/// Verifies the etcd snapshot in `file` and returns the revision of its last change.
 ///
 /// # Errors
-/// What is damaged, or the disk's error.
+/// Returns `InvalidData` with a description of the corruption, or any I/O error.
 pub(super) fn check(file: &File) -> io::Result<u64> {
     let bytes = file.metadata()?.len().checked_sub(32).ok_or_else(|| damaged("it is too short"))?;
     let (mut hash, mut buffer, mut at) = (Sha256::new(), vec![0; 64 * 1024], 0);
@@ -61,12 +61,12 @@ fn read(file: &File, at: u64, length: usize) -> io::Result<Vec<u8>> {
     file.read_exact_at(&mut bytes, at).map(|()| bytes)
 }
 
-/// The bytes of a number. Callers have read enough.
+/// Returns the `N` bytes at offset `at`, or zeros if they are out of range.
 fn field<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes.get(at..).and_then(|rest| rest.first_chunk().copied()).unwrap_or([0; N])
 }
 
-/// FNV-1a with 64 bits.
+/// Computes the 64-bit FNV-1a hash that bbolt uses for meta pages.
 pub(super) fn checksum(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
@@ -101,13 +101,13 @@ enum Bucket {
 struct Walk<'a> {
     file: &'a File,
     meta: Meta,
-    /// A page that is reached twice uses this up.
+    /// The number of pages that may still be visited. It bounds the walk if pages form a cycle.
     pages_left: u64,
     revision: Option<u64>,
 }
 
 impl Walk<'_> {
-    /// Walks a page and all below it. `last` is the last key of this bucket so far.
+    /// Validates a page and its descendants. `last` is the last key seen in this bucket.
     fn page(&mut self, id: u64, bucket: Bucket, depth: u32, last: &mut Vec<u8>) -> io::Result<()> {
         let wrong = || damaged(&format!("page {id} is damaged"));
         if id < 2 || id >= self.meta.pages {
@@ -123,8 +123,8 @@ impl Walk<'_> {
         self.elements((at, at + pages * self.meta.page_bytes), bucket, depth, last)
     }
 
-    /// Walks the elements of the page between two positions. A small bucket has its page inside its
-    /// value.
+    /// Validates the elements of the page in the byte range `at..end`. A small bucket stores its
+    /// page inline in its value.
     fn elements(&mut self, (at, end): (u64, u64), bucket: Bucket, depth: u32, last: &mut Vec<u8>) -> io::Result<()> {
         let wrong = || damaged(&format!("the page at byte {at} is damaged"));
         let header = read(self.file, at, HEADER)?;
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_that_was_cut_or_changed_after_etcd_sent_it_is_refused() {
+    fn truncated_or_modified_snapshot_is_rejected() {
         let mut whole = database(42);
         assert_eq!(checked(&whole), Ok(42));
         for end in [0, 31, PAGE, whole.len() - 32, whole.len() - 1] {
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_of_a_damaged_database_is_refused_although_its_checksum_is_right() {
+    fn corrupt_database_with_valid_checksum_is_rejected() {
         let changed = |at: usize| {
             let mut bytes = database(42);
             bytes.truncate(bytes.len() - 32);
@@ -202,7 +202,7 @@ mod tests {
         for at in [16, PAGE + 40, 3 * PAGE, 3 * PAGE + 8, 3 * PAGE + 12, 3 * PAGE + 30, 3 * PAGE + 32] {
             assert!(changed(at).is_err_and(|why| !why.contains("SHA-256")), "byte {at}");
         }
-        // No damage makes the walk panic, or go on for ever.
+        // No corruption may cause a panic or an infinite loop.
         (3 * PAGE..3 * PAGE + 160).for_each(|at| drop(changed(at)));
     }
 }

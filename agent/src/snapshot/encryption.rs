@@ -1,5 +1,5 @@
-//! Finds the file with the keys by which the API server encrypts Secrets. Without it, those in a
-//! snapshot can't be read.
+//! Finds the API server's encryption configuration, which is needed to decrypt the Secrets in an
+//! etcd snapshot.
 
 use std::path::Path;
 
@@ -51,17 +51,19 @@ struct HostPath {
     path: String,
 }
 
-/// Reads the file; empty if the API server of this machine has none.
+/// Reads the encryption configuration of this machine's API server. Returns an empty buffer if none
+/// is configured.
 ///
 /// # Errors
-/// A sentence, if that can't be told or the file can't be read.
+/// Returns a message if the file cannot be located from the manifest, or cannot be read.
 pub(super) fn read(host: &dyn Host) -> Result<Zeroizing<Vec<u8>>, String> {
     let read = |path: &str| host.read(path).map_err(|error| format!("cannot read {path}: {error}"));
     let path = path_on_machine(&String::from_utf8_lossy(&read(MANIFEST)?))?;
     Ok(Zeroizing::new(path.map(|path| read(&path)).transpose()?.unwrap_or_default()))
 }
 
-/// The flag names a path in the container. The mount that is closest to it leads to the machine's.
+/// Returns the host path of the encryption configuration, by mapping the flag's container path
+/// through the most specific volume mount.
 fn path_on_machine(manifest: &str) -> Result<Option<String>, String> {
     if !manifest.contains(FLAG) {
         return Ok(None);
@@ -79,7 +81,8 @@ fn path_on_machine(manifest: &str) -> Result<Option<String>, String> {
     path.map(Some).ok_or_else(|| format!("the API server's {FLAG} names {inside}, which is on no hostPath volume"))
 }
 
-/// The value of the flag; as for the API server, the last one counts.
+/// Returns the value of `--encryption-provider-config`. As in the API server, the last occurrence
+/// wins.
 fn flag(container: &Container) -> Option<&str> {
     let words = || container.command.iter().chain(&container.args).map(String::as_str);
     let pairs = words().zip(words().skip(1).chain([""]));
@@ -95,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_file_for_a_snapshot_is_found_through_the_closest_mount() {
+    fn encryption_config_path_is_resolved_through_closest_mount() {
         let path = |words: &str| {
             path_on_machine(&format!(
                 "spec:\n  containers:\n  - command: [kube-apiserver, {FLAG}-automatic-reload=true, {words}]\n    \

@@ -1,4 +1,5 @@
-//! The snapshot of a rehearsed machine: a database of bbolt with one entry, which says what it is.
+//! The fake etcd snapshot of a simulated machine: a bbolt database with a single entry that marks
+//! it as fake.
 
 use sha2::{Digest as _, Sha256};
 
@@ -9,7 +10,8 @@ const META: u16 = 4;
 const FREE_LIST: u16 = 16;
 const TEXT: &[u8] = b"rehearsed: this snapshot is made up, and restores nothing";
 
-/// Two meta pages, an empty list of free pages, the root, and the SHA-256.
+/// Builds a minimal snapshot at `revision`: 2 meta pages, an empty free list, the root page and the
+/// SHA-256.
 pub(super) fn database(revision: u64) -> Vec<u8> {
     let key = [revision.to_be_bytes().as_slice(), b"_", &[0; 8]].concat();
     let bucket = [vec![0; HEADER], leaf(0, 0, &key, TEXT)].concat();

@@ -24,7 +24,7 @@ fn mk_file(path: &str, mode: u32) -> join::File {
 }
 
 #[test]
-fn a_payload_opens_for_its_own_node_attempt_and_step_only() {
+fn payload_decrypts_only_for_its_node_attempt_and_step() {
     let key = SealingPrivateKey::generate().unwrap();
     let message = join::StepPayload {
         files: vec![mk_file("/run/muster/join.yaml", 0o600)],
@@ -47,7 +47,7 @@ fn a_payload_opens_for_its_own_node_attempt_and_step_only() {
 }
 
 #[test]
-fn paths_that_do_not_say_where_they_lead_are_refused() {
+fn unsafe_payload_paths_and_modes_are_rejected() {
     for path in ["", "relative", "/etc/../root/.ssh/authorized_keys", "/etc/", "/a\0b"] {
         let message = join::StepPayload { files: vec![mk_file(path, 0o600)], ..join::StepPayload::default() };
         assert!(matches!(opened(message), Err(WireError::Payload(_))), "{path:?}");
@@ -57,7 +57,7 @@ fn paths_that_do_not_say_where_they_lead_are_refused() {
 }
 
 #[test]
-fn every_kind_is_read_and_an_instruction_with_an_unknown_one_is_refused_whole() {
+fn unknown_job_kind_rejects_whole_instruction() {
     let step =
         |kind: &str| join::Step { id: "x".to_owned(), kind: kind.to_owned(), limit_ms: 1500, ..join::Step::default() };
     let message = |kind: &str| join::Instruction {
@@ -78,7 +78,7 @@ fn every_kind_is_read_and_an_instruction_with_an_unknown_one_is_refused_whole() 
 }
 
 #[test]
-fn reports_carry_what_their_outcome_needs() {
+fn report_conversion_preserves_outcome_fields() {
     let mk = |outcome| report(Report { sequence: 5, key: mk_key("etcd-join"), outcome, elapsed_ms: 9 });
     let failed = mk(Outcome::Failed(Failure::unclean(Cause::TooManyLearners, "full")));
     assert_eq!(failed.outcome(), join::Outcome::Failed);

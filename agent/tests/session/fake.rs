@@ -1,5 +1,5 @@
-//! A fleet of scripted servers on loopback: real TLS by `muster-trust`, real gRPC, and a truth that
-//! all of them share.
+//! A fleet of fake servers on loopback, with real TLS (`muster-trust`), real gRPC and shared
+//! in-memory state.
 
 mod pki;
 mod services;
@@ -28,27 +28,27 @@ use tonic::transport::Server;
 
 pub(crate) use pki::Pki;
 
-/// Nothing on loopback takes this long.
+/// The timeout for every wait, far longer than anything takes on loopback.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A value of every payload, which must appear nowhere.
+/// A secret that is included in every payload and must never leak.
 pub(crate) const SECRET: &str = "hunter2-hunter2-hunter2";
 
-/// What a server knows of a machine.
+/// The fake fleet's record of an enrolled machine.
 pub(crate) struct Known {
     pub(crate) fingerprint: String,
     pub(crate) sealing: SealingPublicKey,
     pub(crate) hostname: String,
     pub(crate) generation: u64,
-    /// Spoke on the node listener since its certificate was issued.
+    /// The number of streams that the machine has opened on a node listener.
     pub(crate) attached: u32,
     pub(crate) preflights: Vec<muster_proto::PreflightJson>,
 }
 
-/// The truth that all servers share.
+/// The state that all fake servers share.
 pub(crate) struct World {
     pub(crate) approved: bool,
-    /// Issued, so machines that show another are refused for good.
+    /// The required enrolment token. If set, machines without it are rejected permanently.
     pub(crate) token: Option<String>,
     pub(crate) tokens_seen: usize,
     pub(crate) nodes: BTreeMap<String, Known>,
@@ -58,26 +58,26 @@ pub(crate) struct World {
     pub(crate) recorded: BTreeSet<(String, u32, String)>,
     pub(crate) reports: Vec<(String, join::Report)>,
     pub(crate) lines: Vec<String>,
-    /// So many ends are recorded without an acknowledgement, and the stream is closed.
+    /// The number of job results to record without an acknowledgement, closing the stream instead.
     pub(crate) forgotten_acks: u32,
-    /// Life of certificates: from so long ago, for so long.
+    /// The age and total lifetime of the certificates issued at enrolment.
     pub(crate) certificate_age: (Duration, Duration),
-    /// Certificates are issued under an intermediate that the node listeners do not know, as after
-    /// a restored backup.
+    /// Whether to issue certificates from an intermediate CA that the node listeners do not trust,
+    /// as after a backup restore.
     pub(crate) stranger: bool,
     pub(crate) urls: Vec<String>,
-    /// How often an operator has removed all nodes.
+    /// The number of times that all nodes were removed.
     pub(crate) removals: u32,
     pub(crate) wants_tunnel: bool,
-    /// The number of a server that ends and refuses Attach streams.
+    /// The index of a server that closes and rejects `Attach` streams.
     pub(crate) drops_streams: Option<usize>,
     pub(crate) removed_servers: Vec<u64>,
-    /// The Tunnel calls that no test has taken, each with the number of its server.
+    /// The `Tunnel` calls that no test has claimed yet, each with the index of its server.
     pub(crate) tunnels: Vec<(usize, muster_proto::tunnel::Tunnel)>,
 }
 
 impl World {
-    /// Forgets all nodes. Whoever comes again is another one.
+    /// Removes all nodes. A machine that enrols again gets a new node ID.
     pub(crate) fn remove_nodes(&mut self) {
         self.nodes.clear();
         self.recorded.clear();
@@ -94,7 +94,7 @@ impl World {
     }
 }
 
-/// Shared with the services.
+/// The state that the test shares with the gRPC services.
 pub(crate) struct Shared {
     pub(crate) world: Mutex<World>,
     pub(crate) changed: watch::Sender<u64>,
@@ -106,7 +106,7 @@ impl Shared {
         self.world.lock().unwrap()
     }
 
-    /// Changes the truth, and tells every stream.
+    /// Modifies the shared state and notifies every stream.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut World) -> T) -> T {
         let result = change(&mut self.lock());
         self.changed.send_modify(|revision| *revision += 1);
@@ -121,19 +121,20 @@ struct Running {
     tasks: Vec<JoinHandle<()>>,
 }
 
-/// The whole of it.
+/// A running fleet of fake servers.
 pub(crate) struct Fleet {
     pub(crate) shared: Arc<Shared>,
     servers: Vec<Running>,
 }
 
 impl Fleet {
-    /// With so many servers, and machines that are approved at once.
+    /// Starts a fleet of `servers` voters that approve machines automatically.
     pub(crate) async fn start(servers: usize) -> Self {
         Self::start_as(servers, true).await
     }
 
-    /// The same; servers that do not vote send instructions as if they did.
+    /// Starts a fleet of voters, or of learners if `votes` is false. The learners behave like
+    /// voters.
     pub(crate) async fn start_as(servers: usize, votes: bool) -> Self {
         let world = World {
             approved: true,
@@ -186,7 +187,7 @@ impl Fleet {
         self.servers.push(Running { enrolment: enrolment_at, node: node_at, stop, tasks });
     }
 
-    /// Stops one server, streams and all.
+    /// Stops one server and closes its streams.
     pub(crate) async fn stop(&mut self, number: usize) {
         let server = &mut self.servers[number];
         server.stop.cancel();
@@ -203,7 +204,7 @@ impl Fleet {
         self.shared.change(change)
     }
 
-    /// Waits until the truth is so.
+    /// Waits until the shared state satisfies `so`, and panics with `what` on timeout.
     pub(crate) async fn until(&self, what: &str, so: impl Fn(&World) -> bool) {
         let mut changed = self.shared.changed.subscribe();
         let wait = async {
@@ -218,7 +219,7 @@ impl Fleet {
         }
     }
 
-    /// Settings of an agent that knows every server.
+    /// Returns agent settings that list every server.
     pub(crate) fn settings(&self, dir: &Path, name: &str) -> Settings {
         let servers = self.servers.iter().map(|server| server.enrolment.to_string().parse().unwrap()).collect();
         Settings {
@@ -230,12 +231,12 @@ impl Fleet {
         }
     }
 
-    /// An agent that runs by itself.
+    /// Spawns an agent that simulates kubeadm.
     pub(crate) fn agent(&self, settings: Settings, options: RehearsalOptions) -> Agent {
         Agent::start(settings, Executor::Rehearsal(Rehearsal::new(options)))
     }
 
-    /// An agent that runs kubeadm on this machine.
+    /// Spawns an agent that runs kubeadm on `machine`.
     pub(crate) fn agent_on(&self, settings: Settings, machine: SharedHost) -> Agent {
         Agent::start(settings, Executor::kubeadm(machine))
     }
@@ -245,13 +246,13 @@ async fn bind() -> TcpListener {
     TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap()
 }
 
-/// A rehearsal that takes milliseconds.
+/// Returns simulation options whose phases take a few milliseconds.
 pub(crate) fn quick(name: &str) -> RehearsalOptions {
     let phase = (Duration::from_millis(1), Duration::from_millis(5));
     RehearsalOptions { phase, seed: name.to_owned(), ..RehearsalOptions::default() }
 }
 
-/// A rehearsal whose phases do not end by themselves.
+/// Returns simulation options whose phases outlast the test.
 pub(crate) fn endless(name: &str) -> RehearsalOptions {
     RehearsalOptions { phase: (PATIENCE * 60, PATIENCE * 60), ..quick(name) }
 }
@@ -277,8 +278,8 @@ impl Agent {
         timeout(PATIENCE, self.task).await.expect("the agent ends").expect("the agent does not panic")
     }
 
-    /// As a power cut would: at once, and without a word. Tasks of the session end with their
-    /// channels.
+    /// Aborts the agent immediately, like a power loss. The session's tasks end when their channels
+    /// close.
     pub(crate) async fn kill(self) {
         self.task.abort();
         drop(self.task.await);
@@ -289,7 +290,7 @@ pub(crate) fn must_be_ready(end: Result<Outcome, Error>) {
     assert!(matches!(end, Ok(Outcome::Ready { .. })), "{end:?}");
 }
 
-/// What the rehearsal did.
+/// Returns the lines of the simulated machine's step log.
 pub(crate) fn log(dir: &Path, name: &str) -> Vec<String> {
     let text = std::fs::read_to_string(dir.join(name).join("rehearsal.log")).unwrap_or_default();
     text.lines().map(str::to_owned).collect()

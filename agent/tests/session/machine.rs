@@ -1,4 +1,4 @@
-//! A machine in memory, with programs that do what kubeadm and its company leave on a real one.
+//! An in-memory machine whose fake kubeadm creates the same files as the real one.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,7 +20,7 @@ const NODE: &str =
 pub(crate) struct MachineInMemory {
     files: Mutex<BTreeMap<String, Vec<u8>>>,
     joins: Mutex<u32>,
-    /// Runs `kubeadm join` as a real process.
+    /// The real machine on which to run `kubeadm join` as a process, if any.
     real: Option<Machine>,
     is_never_ready: bool,
 }
@@ -31,17 +31,17 @@ impl MachineInMemory {
         Self { real: Some(real), ..Self::default() }
     }
 
-    /// Creates a machine that waits for its Node forever.
+    /// Creates a machine whose Node never becomes Ready.
     pub(crate) fn never_ready() -> Self {
         Self { is_never_ready: true, ..Self::default() }
     }
 
-    /// How often `kubeadm join` ran.
+    /// Returns how many times `kubeadm join` ran.
     pub(crate) fn joins(&self) -> u32 {
         *self.joins.lock().unwrap()
     }
 
-    /// `kubeadm reset`, by hand.
+    /// Simulates a manual `kubeadm reset`.
     pub(crate) fn reset(&self) {
         self.files
             .lock()

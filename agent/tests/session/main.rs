@@ -1,4 +1,5 @@
-//! The agent's whole session against scripted servers on loopback, with a rehearsed kubeadm.
+//! Integration tests of the agent's session against fake servers on loopback, with a simulated
+//! kubeadm.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -27,7 +28,7 @@ const CONTROL_PLANE: [(&str, JobKind, bool); 4] = [
 ];
 
 #[tokio::test]
-async fn a_machine_waits_for_approval_joins_and_ends_when_it_is_recorded() {
+async fn machine_waits_for_approval_then_joins_and_exits() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.approved = false);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -46,7 +47,7 @@ async fn a_machine_waits_for_approval_joins_and_ends_when_it_is_recorded() {
 }
 
 #[tokio::test]
-async fn a_control_plane_joins_step_by_step_and_waits_for_its_permit() {
+async fn control_plane_join_waits_for_etcd_permit() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
         world.steps = CONTROL_PLANE.to_vec();
@@ -64,7 +65,7 @@ async fn a_control_plane_joins_step_by_step_and_waits_for_its_permit() {
 }
 
 #[tokio::test]
-async fn eleven_agents_share_one_process() {
+async fn multiple_agents_run_in_one_process() {
     let (fleet, dir) = (Fleet::start(3).await, tempfile::tempdir().unwrap());
     let names: Vec<String> = (0..11).map(|number| format!("n{number}")).collect();
     let agents: Vec<_> = names.iter().map(|name| fleet.agent(fleet.settings(dir.path(), name), quick(name))).collect();
@@ -78,7 +79,7 @@ async fn eleven_agents_share_one_process() {
 }
 
 #[tokio::test]
-async fn a_machine_with_a_wrong_token_is_refused_for_good() {
+async fn wrong_token_is_rejected_permanently() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.token = Some("another-token".to_owned()));
     let end = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await;
@@ -88,7 +89,7 @@ async fn a_machine_with_a_wrong_token_is_refused_for_good() {
 }
 
 #[tokio::test]
-async fn a_server_under_another_root_learns_nothing() {
+async fn token_is_not_sent_to_server_with_wrong_root_ca() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let settings = Settings {
         pin: pin_of_another_fleet(),
@@ -102,7 +103,7 @@ async fn a_server_under_another_root_learns_nothing() {
 }
 
 #[tokio::test]
-async fn an_agent_sends_nothing_to_a_learner() {
+async fn agent_does_not_enrol_with_learner() {
     let (fleet, dir) = (Fleet::start_as(1, false).await, tempfile::tempdir().unwrap());
     let settings = Settings { give_up_after: Some(Duration::from_millis(500)), ..fleet.settings(dir.path(), "n1") };
     let end = fleet.agent(settings, quick("n1")).end().await;
@@ -112,7 +113,7 @@ async fn an_agent_sends_nothing_to_a_learner() {
 }
 
 #[tokio::test]
-async fn a_report_whose_acknowledgement_was_lost_is_sent_again_and_its_step_is_not_run_again() {
+async fn lost_ack_resends_report_without_rerunning_step() {
     let (fleet, dir) = (Fleet::start(2).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.forgotten_acks = 2);
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
@@ -124,7 +125,7 @@ async fn a_report_whose_acknowledgement_was_lost_is_sent_again_and_its_step_is_n
 }
 
 #[tokio::test]
-async fn what_a_server_has_forgotten_is_told_again_and_not_run_again() {
+async fn result_lost_by_server_is_resent_without_rerunning_step() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let settings = Settings { once: false, ..fleet.settings(dir.path(), "n1") };
     let agent = fleet.agent(settings, quick("n1"));
@@ -137,7 +138,7 @@ async fn what_a_server_has_forgotten_is_told_again_and_not_run_again() {
 }
 
 #[tokio::test]
-async fn an_agent_that_died_in_a_call_looks_into_it_and_makes_it_once() {
+async fn job_interrupted_by_crash_completes_exactly_once() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), endless("n1"));
     fleet.until("begun", |world| !world.reports_of("join", join::Outcome::Progress).is_empty()).await;
@@ -149,19 +150,19 @@ async fn an_agent_that_died_in_a_call_looks_into_it_and_makes_it_once() {
 }
 
 #[tokio::test]
-async fn an_agent_that_died_after_its_call_had_ended_does_not_make_it_again() {
+async fn job_completed_before_crash_is_not_rerun() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), endless("n1"));
     fleet.until("begun", |world| !world.reports_of("join", join::Outcome::Progress).is_empty()).await;
     agent.kill().await;
-    // kubeadm ended, and then the power went.
+    // Simulate a power loss just after kubeadm finished.
     std::fs::write(dir.path().join("n1/rehearsal.log"), "1 join\n").unwrap();
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     assert_eq!(log(dir.path(), "n1"), ["1 join", "1 ready"]);
 }
 
 #[tokio::test]
-async fn when_a_server_dies_in_a_call_the_agent_goes_on_with_another() {
+async fn agent_fails_over_when_server_dies_during_job() {
     let (mut fleet, dir) = (Fleet::start(2).await, tempfile::tempdir().unwrap());
     let options = muster_agent::RehearsalOptions {
         phase: (Duration::from_millis(300), Duration::from_millis(300)),
@@ -169,14 +170,14 @@ async fn when_a_server_dies_in_a_call_the_agent_goes_on_with_another() {
     };
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), options);
     fleet.until("begun", |world| !world.reports_of("join", join::Outcome::Started).is_empty()).await;
-    // One of the two holds the stream; the other must be enough, whichever it is.
+    // The stream may be on either server. The join must complete in both cases.
     fleet.stop(0).await;
     must_be_ready(agent.end().await);
     assert_eq!(log(dir.path(), "n1"), ["1 join", "1 ready"]);
 }
 
 #[tokio::test]
-async fn a_failure_is_reported_with_its_cause_and_a_new_attempt_makes_the_call_again() {
+async fn failure_is_reported_and_retried_in_new_attempt() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), failing("n1", failure));
@@ -193,11 +194,12 @@ async fn a_failure_is_reported_with_its_cause_and_a_new_attempt_makes_the_call_a
 }
 
 #[tokio::test]
-async fn a_held_node_begins_nothing_until_it_is_let_go() {
+async fn held_node_starts_no_jobs_until_released() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.hold = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
-    // The rehearsal takes on the cluster's version after it has read the held instruction.
+    // A second preflight report shows that the agent has read the instruction and adopted the
+    // cluster's version.
     fleet.until("read", |world| world.nodes.values().any(|node| node.preflights.len() > 1)).await;
     assert!(fleet.world().reports.is_empty());
     fleet.change(|world| world.hold = false);
@@ -205,7 +207,7 @@ async fn a_held_node_begins_nothing_until_it_is_let_go() {
 }
 
 #[tokio::test]
-async fn a_rehearsal_reports_the_clusters_version_once_it_is_known() {
+async fn simulated_machine_reports_cluster_version() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.hold = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -217,9 +219,9 @@ async fn a_rehearsal_reports_the_clusters_version_once_it_is_known() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_certificate_is_renewed_with_a_new_key_before_it_ends() {
+async fn certificate_is_renewed_with_new_key_before_expiry() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
-    // Of ninety minutes seventy have passed.
+    // 70 of the certificate's 90 minutes have passed.
     fleet.change(|world| world.certificate_age = (Duration::from_secs(70 * 60), Duration::from_secs(90 * 60)));
     let settings = Settings { once: false, ..fleet.settings(dir.path(), "n1") };
     let agent = fleet.agent(settings, quick("n1"));
@@ -229,7 +231,8 @@ async fn a_certificate_is_renewed_with_a_new_key_before_it_ends() {
         })
         .await;
     fleet.until("joined", |world| world.ended("ready")).await;
-    // What is told again now is told on the new stream, whose beginning is then over.
+    // The results are resent on the new stream, which proves that the agent has processed that
+    // stream's welcome message.
     fleet.change(|world| world.recorded.clear());
     fleet.until("told again", |world| world.ended("join") && world.ended("ready")).await;
     agent.shutdown.cancel();
@@ -240,7 +243,7 @@ async fn a_certificate_is_renewed_with_a_new_key_before_it_ends() {
 }
 
 #[tokio::test]
-async fn a_machine_whose_certificate_has_expired_proves_itself_anew_with_the_same_key() {
+async fn expired_certificate_triggers_enrolment_with_same_key() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.certificate_age = (Duration::from_secs(7200), Duration::from_secs(3600)));
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -254,7 +257,7 @@ async fn a_machine_whose_certificate_has_expired_proves_itself_anew_with_the_sam
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_machine_whose_certificate_no_listener_accepts_proves_itself_anew() {
+async fn rejected_certificate_triggers_new_enrolment() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.stranger = true);
     let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
@@ -267,7 +270,7 @@ async fn a_machine_whose_certificate_no_listener_accepts_proves_itself_anew() {
 }
 
 #[tokio::test]
-async fn tasks_are_done_while_the_node_is_not_ready() {
+async fn tasks_run_while_node_is_not_ready() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
         world.steps.push(("job-1", JobKind::KeepWorker, true));
@@ -280,7 +283,7 @@ async fn tasks_are_done_while_the_node_is_not_ready() {
 }
 
 #[tokio::test]
-async fn no_secret_of_a_payload_reaches_the_disk_or_the_server() {
+async fn payload_secrets_do_not_leak_to_disk_or_server() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     for path in files(&dir.path().join("n1")) {
@@ -298,7 +301,7 @@ fn files(dir: &Path) -> Vec<std::path::PathBuf> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_machine_that_was_removed_and_let_in_again_is_ready_only_after_it_was_cleaned_and_has_joined_again() {
+async fn removed_and_reapproved_machine_must_reset_and_rejoin() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let machine = Arc::new(MachineInMemory::default());
     let settings = Settings { once: false, ..fleet.settings(dir.path(), "n1") };
@@ -306,7 +309,7 @@ async fn a_machine_that_was_removed_and_let_in_again_is_ready_only_after_it_was_
     fleet.until("joined", |world| world.ended("join") && world.ended("ready")).await;
     assert_eq!(machine.joins(), 1);
 
-    // Real servers hold a machine with such a finding back.
+    // A real server puts a machine with a fatal finding on hold.
     fleet.change(|world| {
         world.hold = true;
         world.remove_nodes();
@@ -326,7 +329,7 @@ async fn a_machine_that_was_removed_and_let_in_again_is_ready_only_after_it_was_
 }
 
 #[tokio::test]
-async fn a_machine_that_was_reset_by_hand_says_so() {
+async fn manual_reset_is_reported_as_finding() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let machine = Arc::new(MachineInMemory::default());
     let settings = fleet.settings(dir.path(), "n1");
@@ -343,7 +346,7 @@ async fn a_machine_that_was_reset_by_hand_says_so() {
 }
 
 #[tokio::test]
-async fn a_simulated_machine_reports_its_faults_and_drops_old_etcd_after_the_upgrade() {
+async fn simulated_faults_are_reported_and_old_etcd_clears_after_upgrade() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let (faults, versions) = (dir.path().join("faults"), Some(dir.path().join("versions")));
     std::fs::write(&faults, " OldEtcd=n1\n\nDnsDown ").unwrap();

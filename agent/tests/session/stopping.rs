@@ -1,4 +1,4 @@
-//! Stopping the agent while its `kubeadm join` runs as a real process.
+//! Tests that stop the agent while `kubeadm join` runs as a real process.
 
 use std::fs;
 
@@ -16,7 +16,8 @@ async fn stop_during_join(last: &str) {
     let (first, second, done) = (wait("first"), wait("second"), at("done"));
     let script = format!("echo begun; {first}; echo running; {second}; touch {}; {last}", done.display());
     fs::write(at("script"), format!("#!/bin/sh\n{script}\n")).unwrap();
-    // A copy by another process, because a file that this one has written may still be busy.
+    // Copy the script with another process: executing a file that this process has written can fail
+    // with ETXTBSY.
     let install = std::process::Command::new("install").arg(at("script")).arg(at("kubeadm")).status();
     assert!(install.unwrap().success());
     let shutdown = CancellationToken::new();
@@ -40,12 +41,12 @@ async fn stop_during_join(last: &str) {
 }
 
 #[tokio::test]
-async fn a_stopping_agent_lets_kubeadm_finish() {
+async fn shutdown_waits_for_kubeadm_to_finish() {
     stop_during_join("exit 0").await;
 }
 
 #[tokio::test]
-async fn a_kubeadm_that_is_killed_or_fails_during_a_stop_is_interrupted_and_not_failed() {
+async fn kubeadm_failure_during_shutdown_counts_as_interruption() {
     stop_during_join("kill -TERM $$").await;
     stop_during_join("exit 1").await;
 }

@@ -16,7 +16,7 @@ use crate::fake::{Agent, Fleet};
 use crate::machine::MachineInMemory;
 
 const API_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
-/// Long enough for an agent to make a call that it should not make.
+/// The time to wait when checking that the agent makes no call.
 const QUIET: Duration = Duration::from_millis(300);
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -62,7 +62,8 @@ impl Setup {
         Self { fleet, agent, machine, _dir: dir }
     }
 
-    /// Takes the idle call, which must be the only one, and the number of its server.
+    /// Takes the idle call, which must be the only one, and returns it with the index of its
+    /// server.
     async fn idle(&self) -> (usize, Tunnel) {
         self.fleet.until("an idle call", |world| !world.tunnels.is_empty()).await;
         let mut world = self.fleet.world();
@@ -96,7 +97,7 @@ impl Setup {
 }
 
 #[tokio::test]
-async fn a_stalled_transfer_delays_no_other_tunnel_and_arrives_whole() {
+async fn stalled_transfer_stays_intact_and_blocks_no_other_tunnel() {
     let setup = Setup::start(1, false).await;
     let (mut reader, mut writer) = tokio::io::split(setup.open_api_server().await);
     let sent: Arc<Vec<u8>> = Arc::new((0..4_000_000_u32).flat_map(u32::to_be_bytes).collect());
@@ -128,7 +129,7 @@ async fn at_most_32_tunnels_are_in_use() {
 }
 
 #[tokio::test]
-async fn refusals_name_their_cause_and_a_disabled_etcd_tunnel_still_allows_reports() {
+async fn tunnel_errors_name_cause_and_no_etcd_tunnel_allows_reports() {
     let setup = Setup::start(1, true).await;
     assert!(setup.refusal(TunnelTarget::Etcd).await.starts_with("the etcd tunnel is disabled"));
     assert!(setup.refusal(TunnelTarget::Unspecified).await.contains("does not know"));
@@ -142,7 +143,7 @@ async fn refusals_name_their_cause_and_a_disabled_etcd_tunnel_still_allows_repor
 }
 
 #[tokio::test]
-async fn an_idle_call_is_replaced_when_it_ends_and_withdrawn_when_it_is_not_wanted() {
+async fn idle_tunnel_is_replaced_when_closed_and_withdrawn_when_unwanted() {
     let setup = Setup::start(1, false).await;
     for _ in 0..3 {
         drop(setup.idle().await);
@@ -155,7 +156,7 @@ async fn an_idle_call_is_replaced_when_it_ends_and_withdrawn_when_it_is_not_want
 }
 
 #[tokio::test]
-async fn a_tunnel_survives_a_change_of_server_but_not_its_servers_removal_or_the_session() {
+async fn tunnel_survives_failover_but_not_server_removal_or_agent_exit() {
     let setup = Setup::start(2, false).await;
     let mut first = setup.open_api_server().await;
     let (server, mut idle) = setup.idle().await;

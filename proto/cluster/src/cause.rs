@@ -1,99 +1,100 @@
-//! Why a machine does not get into its cluster.
+//! Causes of failed join steps and jobs.
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, VariantArray};
 
-/// Why a step failed on a machine. The agent diagnoses it, the server decides from it what to do
-/// next, and operators see it.
+/// The cause of a failed step. The agent diagnoses it, the server uses it to choose the next
+/// action, and the CLI displays it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, EnumString, VariantArray)]
 pub enum Cause {
-    /// The API server knows no such token, or no longer.
+    /// The bootstrap token has expired or is unknown to the API server.
     TokenExpired,
-    /// The API server knows the token's id, but the secret is wrong or the token may not be used
-    /// for this.
+    /// The bootstrap token ID exists, but the secret is wrong or the token does not allow this
+    /// usage.
     TokenRejected,
-    /// The token has not the form of a token.
+    /// The bootstrap token is malformed.
     MalformedToken,
-    /// The CA pin has not the form of a pin.
+    /// The CA pin is malformed.
     MalformedPin,
-    /// The cluster's CA is not the pinned one.
+    /// The cluster's CA does not match the pin.
     PinMismatch,
-    /// Nobody answers at the control-plane endpoint.
+    /// The control plane endpoint is unreachable.
     ApiServerUnreachable,
-    /// The endpoint answers, but its certificate fails verification.
+    /// The endpoint is reachable, but its certificate fails verification.
     ApiServerUntrusted,
-    /// The `kubeadm-certs` Secret is gone.
+    /// The `kubeadm-certs` Secret no longer exists.
     CertificateKeyGone,
-    /// `kubeadm-certs` was encrypted with another key.
+    /// The `kubeadm-certs` Secret was encrypted with a different key.
     CertificateKeyMismatch,
     /// The certificate key is not 32 bytes in hexadecimal.
     MalformedCertificateKey,
-    /// The cluster has no `controlPlaneEndpoint`, so it takes no second control plane.
+    /// The cluster has no `controlPlaneEndpoint`, so a second control plane node cannot join.
     NoStableEndpoint,
-    /// The certificates that control planes share are not on the machine.
+    /// The shared control plane certificates are missing from the machine.
     CertificatesMissing,
-    /// kubeadm does not accept its configuration.
+    /// kubeadm rejected its configuration.
     InvalidConfiguration,
-    /// kubeadm and the cluster are too far apart.
+    /// The version skew between kubeadm and the cluster is unsupported.
     UnsupportedVersion,
     /// The kubelet is newer than the control plane.
     KubeletTooNew,
-    /// Nobody signed the kubelet's certificate request in time.
+    /// The kubelet's certificate signing request was not signed in time.
     CsrNotApproved,
-    /// The kubelet did not come up.
+    /// The kubelet did not become healthy.
     KubeletUnhealthy,
-    /// The API server, controller manager or scheduler did not come up.
+    /// The API server, controller manager or scheduler did not become healthy.
     ControlPlaneUnhealthy,
-    /// A Ready Node of this name exists.
+    /// A Ready Node with the same name already exists.
     NameTaken,
-    /// etcd's learner never caught up. Often a member from an earlier installation is still listed.
+    /// The etcd learner did not catch up with the leader. This often means that a member from an
+    /// earlier installation is still registered.
     LearnerNotInSync,
-    /// etcd takes no further learner now.
+    /// etcd has reached its limit on learners.
     TooManyLearners,
-    /// etcd has no quorum or answers no one.
+    /// etcd has lost quorum or is unreachable.
     EtcdUnhealthy,
     /// An image could not be pulled.
     ImagePull,
-    /// The machine is a member already.
+    /// The machine has already joined a cluster.
     AlreadyJoined,
     /// The endpoint already serves this cluster, so `kubeadm init` was not run.
     ClusterExists,
-    /// Files from an earlier installation are in the way.
+    /// Files from an earlier installation block the join.
     Leftovers,
-    /// A port of Kubernetes is taken.
+    /// A port that Kubernetes needs is in use.
     PortInUse,
-    /// The kernel or its cgroups do not suit.
+    /// The kernel or cgroup configuration is unsupported.
     SystemVerification,
-    /// Swap is on.
+    /// Swap is enabled.
     Swap,
-    /// The container runtime does not answer.
+    /// The container runtime is not responding.
     ContainerRuntime,
-    /// Another check of kubeadm's preflight.
+    /// A kubeadm preflight check failed that has no more specific cause.
     PreflightFailed,
-    /// The cluster's CA has no key here, so there is nothing to upload.
+    /// The cluster uses an external CA, so the machine has no CA key to upload.
     ExternalCa,
-    /// There is no kubeadm on the machine.
+    /// kubeadm is not installed.
     KubeadmMissing,
-    /// There is no kubelet on the machine.
+    /// The kubelet is not installed.
     KubeletMissing,
-    /// There is no kubectl on the machine.
+    /// kubectl is not installed.
     KubectlMissing,
-    /// The API server refused for lack of rights.
+    /// The API server denied the request because of missing permissions.
     Forbidden,
     /// The disk is full.
     DiskFull,
-    /// The call took longer than its limit.
+    /// The job exceeded its timeout.
     TimedOut,
-    /// The agent died during the call, and what it left could not be continued.
+    /// The agent exited during the job, and the job could not be resumed.
     Interrupted,
-    /// `kubeadm reset` itself failed.
+    /// `kubeadm reset` failed.
     ResetFailed,
-    /// The payload was not for this machine and step, or made no sense.
+    /// The job payload is malformed, or was addressed to another machine or step.
     PayloadUnreadable,
     /// A file could not be written.
     FilesNotWritten,
-    /// The Node did not become Ready within the limit.
+    /// The Node did not become Ready before the timeout.
     NotReady,
-    /// None of these; the message has kubeadm's last error.
+    /// An unclassified failure. The message contains kubeadm's last error.
     Unknown,
 }

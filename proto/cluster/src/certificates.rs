@@ -1,63 +1,63 @@
-//! The certificates of a control plane: when they end, when they are renewed, and how.
-//! docs/certificates.md has the rules.
+//! Expiry and renewal of control plane certificates. See docs/certificates.md.
 
 use serde::{Deserialize, Serialize};
 
 use crate::KeyAlgorithm;
 
-/// A day, in milliseconds.
+/// One day in milliseconds.
 pub const DAY_MS: u64 = 24 * 3600 * 1000;
-/// How long kubeadm's certificates live unless the cluster says otherwise, in milliseconds.
+/// kubeadm's default certificate validity period, in milliseconds.
 pub const DEFAULT_LIFE_MS: u64 = 365 * DAY_MS;
-/// kubeadm makes a certificate valid from this long before it signs it, in milliseconds
-/// (`CertificateBackdate` in its constants.go).
+/// The time by which kubeadm backdates a certificate's `NotBefore`, in milliseconds
+/// (`CertificateBackdate` in kubeadm's constants.go).
 pub const BACKDATED_MS: u64 = 5 * 60 * 1000;
-/// No certificate is renewed earlier than this before its end, in milliseconds.
+/// The maximum time before expiry at which renewal becomes due, in milliseconds.
 const MARGIN_MAX_MS: u64 = 90 * DAY_MS;
 
-/// Who can replace a certificate.
+/// Classifies a certificate by how it can be replaced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum CertificateKind {
-    /// The job `renew-certificates` can.
+    /// The `renew-certificates` job can renew the certificate.
     #[default]
     Renewable,
-    /// The key of its authority is not on the machine, so only the owner of that key can.
+    /// The issuing CA's key is not on the machine, so only the owner of that key can renew the
+    /// certificate.
     External,
-    /// It is an authority. Only a rotation by hand replaces it.
+    /// A CA certificate, which must be rotated manually.
     Authority,
 }
 
-/// One certificate on a control plane.
+/// Expiry information for one certificate on a control plane node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct CertificateEnd {
-    /// kubeadm's name of its file, such as `etcd/peer.crt` or `admin.conf`.
+    /// kubeadm's file name for the certificate, such as `etcd/peer.crt` or `admin.conf`.
     pub name: String,
-    /// Who can replace it.
+    /// How the certificate can be replaced.
     pub kind: CertificateKind,
-    /// Its end, in milliseconds since 1970.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub ends_ms: u64,
-    /// From its making to its end, in milliseconds. [`BACKDATED_MS`] is not counted.
+    /// The validity period in milliseconds, excluding [`BACKDATED_MS`].
     pub life_ms: u64,
 }
 
 impl CertificateEnd {
-    /// When it is due for renewal, in milliseconds since 1970: when a third of its life is left,
-    /// and at most 90 days before its end.
+    /// Returns the time at which renewal is due, in milliseconds since the Unix epoch. Renewal is
+    /// due when a third of the validity period remains, but no earlier than 90 days before expiry.
     #[must_use]
     pub fn due_ms(&self) -> u64 {
         self.ends_ms.saturating_sub((self.life_ms / 3).min(MARGIN_MAX_MS))
     }
 }
 
-/// What a cluster file says about new certificates. As JSON it is the argument of the job
-/// `renew-certificates`. What it leaves open stays as it is on the machine.
+/// The cluster file's settings for renewed certificates. Their JSON form is the argument of the
+/// `renew-certificates` job. Unset fields keep the machine's current values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RenewalSettings {
-    /// The kind of the new keys.
+    /// The algorithm of the new keys.
     pub key_algorithm: Option<KeyAlgorithm>,
-    /// How long the new certificates live, in milliseconds.
+    /// The validity period of the new certificates, in milliseconds.
     pub life_ms: Option<u64>,
 }
 
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_due_with_a_third_of_its_life_left_and_at_most_ninety_days() {
+    fn renewal_margin_is_third_of_validity_capped_at_90_days() {
         let margin = |life_ms| {
             let end = CertificateEnd { ends_ms: 10_000 * DAY_MS, life_ms, ..CertificateEnd::default() };
             end.ends_ms - end.due_ms()

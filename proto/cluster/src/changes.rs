@@ -1,4 +1,4 @@
-//! What differs between two specs, in lines that an operator reads before applying.
+//! Human-readable diff of two cluster specs, shown before a spec is applied.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use serde_json::Value;
 use crate::ClusterSpec;
 
 impl ClusterSpec {
-    /// One line per difference, such as `spec.pools[worker].count: 3 → 5`; empty for equal specs
-    /// only.
+    /// Returns one line per difference, such as `spec.pools[worker].count: 3 → 5`. The result is
+    /// empty only if the specs are equal.
     #[must_use]
     pub fn changes(&self, new: &Self) -> Vec<String> {
         let mut lines = Vec::new();
@@ -17,7 +17,7 @@ impl ClusterSpec {
     }
 }
 
-/// Compares what stands at `path`, leaf by leaf.
+/// Recursively compares the values at `path` and appends a line for each leaf that differs.
 fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec<String>) {
     if old == new {
         return;
@@ -36,8 +36,8 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
     }
 }
 
-/// The children of a value: an object's by field, a list's by their `name`. An absent value has
-/// none. Returns `None` for a leaf.
+/// Returns the children of a value, keyed by field name for an object and by `name` for a list. An
+/// absent value has no children. Returns `None` for a leaf.
 fn parts(value: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
     match value {
         None => Some(BTreeMap::new()),
@@ -73,13 +73,13 @@ mod tests {
     }
 
     #[test]
-    fn equal_specs_differ_in_nothing() {
+    fn equal_specs_have_empty_diff() {
         let spec = json!({ "pools": [mk_pool("worker", 3)] });
         assert_eq!(changes(&spec, &spec), Vec::<String>::new());
     }
 
     #[test]
-    fn each_field_is_one_line_with_both_values() {
+    fn diff_shows_old_and_new_value_per_field() {
         let old = json!({ "pools": [mk_pool("worker", 3)] });
         let mut new = json!({ "kubernetes": { "podSubnet": "10.244.0.0/16" }, "pools": [mk_pool("worker", 5)] });
         new["pools"][0]["labels"] = json!({ "rack": "7" });
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_named_node_is_told_apart_by_its_name() {
+    fn diff_identifies_nodes_by_name() {
         let old = json!({ "pools": [mk_pool("worker", 0)] });
         let mut new = old.clone();
         new["pools"][0]["nodes"] = json!([{ "name": "w1", "match": { "uuid": "4c4c" } }, { "name": "w2" }]);
@@ -109,20 +109,20 @@ mod tests {
     }
 
     #[test]
-    fn kubeadms_fields_are_compared_leaf_by_leaf() {
+    fn diff_compares_kubeadm_fields_recursively() {
         let spec =
             |domain: &str| json!({ "kubeadm": { "cluster": { "networking": { "dnsDomain": domain }, "proxy": {} } } });
         assert_eq!(changes(&spec("a"), &spec("b")), ["spec.kubeadm.cluster.networking.dnsDomain: a → b"]);
     }
 
     #[test]
-    fn another_order_is_a_difference_too() {
+    fn diff_reports_reordering() {
         let spec = |names: [&str; 2]| json!({ "pools": names.map(|name| mk_pool(name, 1)) });
         assert_eq!(changes(&spec(["a", "b"]), &spec(["b", "a"])), ["spec.pools: the same in another order"]);
     }
 
     #[test]
-    fn a_pool_that_goes_takes_all_its_lines_with_it() {
+    fn diff_lists_all_fields_of_removed_pool() {
         let lines = changes(&json!({ "pools": [mk_pool("gpu", 2)] }), &json!({}));
         assert!(lines.contains(&"spec.pools[gpu].count: 2 → (none)".to_owned()), "{lines:?}");
         assert!(lines.contains(&"spec.pools[gpu].role: worker → (none)".to_owned()), "{lines:?}");

@@ -1,4 +1,4 @@
-//! What a well-formed spec may still get wrong.
+//! Semantic validation of a parsed cluster spec.
 
 use std::collections::BTreeSet;
 
@@ -10,28 +10,28 @@ use crate::{
     naming::NamePattern,
 };
 
-/// What is wrong with a spec, and where.
+/// A validation error for one field of a spec.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct Fault {
-    /// Path of the field as in the cluster file, pools and nodes by their number from 0:
+    /// The field's path in the cluster file, with zero-based indexes:
     /// `spec.pools[0].nodes[2].address`.
     pub field: String,
-    /// A sentence without a full stop.
+    /// A description of the error, without a trailing period.
     pub problem: String,
 }
 
-/// Faults in the order in which they were found.
+/// Validation errors, in the order in which they were found.
 #[derive(Debug, Default)]
 pub struct Faults(pub Vec<Fault>);
 
 impl Faults {
-    /// Adds one.
+    /// Records an error for `field`.
     pub fn add(&mut self, field: &str, problem: impl Into<String>) {
         self.0.push(Fault { field: field.to_owned(), problem: problem.into() });
     }
 
-    /// Adds a fault if the check failed.
+    /// Records an error for `field` if `outcome` is `Err`.
     pub fn check(&mut self, field: &str, outcome: Result<(), String>) {
         if let Err(problem) = outcome {
             self.add(field, problem);
@@ -46,8 +46,8 @@ impl Faults {
 }
 
 impl ClusterSpec {
-    /// All that is wrong whatever the version of Kubernetes, in the order of the file. Version and
-    /// endpoint are not looked at.
+    /// Returns all validation errors that do not depend on the Kubernetes version, in file order.
+    /// The version and endpoint are not validated here.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
         let mut faults = Faults::default();
@@ -96,8 +96,8 @@ impl ClusterSpec {
         faults.0
     }
 
-    /// Security rules: control planes get CA keys only after approval or with a bound token, and CA
-    /// verification is skipped only on explicit request.
+    /// Checks the security rules: control plane nodes receive CA keys only after approval or with a
+    /// bound token, and CA verification is skipped only on explicit request.
     fn check_trust(&self, pool: &Pool, field: &str, faults: &mut Faults) {
         if pool.role == Role::ControlPlane && self.admission(pool) == Admission::Token {
             let problem = format!(
@@ -146,12 +146,12 @@ mod tests {
     }
 
     #[test]
-    fn a_spec_that_says_nothing_but_its_name_is_without_fault() {
+    fn spec_with_only_name_is_valid() {
         assert_eq!(said(json!({ "name": "prod" })), Vec::<String>::new());
     }
 
     #[test]
-    fn skipping_the_verification_of_the_ca_must_be_written_out_where_it_means_something() {
+    fn skipping_ca_verification_must_match_discovery_mode() {
         for (discovery, skip) in [("file", false), ("token", false), ("token", true), ("token-unsafe", true)] {
             let pool = json!({ "discovery": discovery, "unsafeSkipCAVerification": skip });
             assert_eq!(of_pool(pool), "", "{discovery} {skip}");
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn names_networks_addresses_and_trees_that_cannot_be_are_refused_with_their_field() {
+    fn validation_errors_include_field_path() {
         let of_kubernetes =
             |field: &str, value: &str| said(json!({ "name": "p", "kubernetes": { field: value } })).concat();
         let cases = [

@@ -6,25 +6,25 @@ use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 /// The status of a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, IntoStaticStr, VariantArray)]
 pub enum ConditionStatus {
-    /// It was observed to be healthy.
+    /// The component was observed to be healthy.
     True,
-    /// It was observed to be unhealthy.
+    /// The component was observed to be unhealthy.
     False,
-    /// It could not be observed recently.
+    /// There is no recent observation.
     Unknown,
     /// The component is absent by design.
     NotApplicable,
 }
 
 impl ConditionStatus {
-    /// Returns whether nothing is wrong. `Unknown` is never healthy.
+    /// Returns whether the status is `True` or `NotApplicable`. `Unknown` is never healthy.
     #[must_use]
     pub const fn is_healthy(self) -> bool {
         matches!(self, Self::True | Self::NotApplicable)
     }
 }
 
-/// The types of a cluster's conditions. Causes come before their effects.
+/// The types of a cluster's conditions, ordered so that causes precede their effects.
 #[derive(
     Clone,
     Copy,
@@ -41,15 +41,15 @@ impl ConditionStatus {
     VariantArray,
 )]
 pub enum ClusterCondition {
-    /// No certificate of a control plane has expired or needs a user's attention.
+    /// No control plane certificate has expired or needs a user's attention.
     CertificatesValid,
     /// etcd serves linearizable reads.
     EtcdQuorum,
     /// etcd has no active alarm.
     EtcdWritable,
-    /// Every member of etcd answers, knows a leader and has a Node.
+    /// Every etcd member responds, has a leader and has a Node.
     EtcdMembersReady,
-    /// Every member's database is well below its quota.
+    /// Every etcd member's database is well below its quota.
     EtcdSpaceAvailable,
     /// Every API server passes `/readyz`.
     #[strum(serialize = "APIServersReady")]
@@ -57,7 +57,7 @@ pub enum ClusterCondition {
     /// The leader can use the cluster's API, by any route.
     #[strum(serialize = "APIAccess")]
     ApiAccess,
-    /// The control plane endpoint leads to a ready API server.
+    /// The control plane endpoint routes to a ready API server.
     EndpointReady,
     /// A controller manager renews its Lease.
     ControllerManagerReady,
@@ -68,18 +68,19 @@ pub enum ClusterCondition {
     /// The cluster's DNS Service has a ready endpoint.
     #[strum(serialize = "DNSReady")]
     DnsReady,
-    /// A recent snapshot of etcd exists.
+    /// A recent etcd snapshot exists.
     SnapshotRecent,
 }
 
 impl ClusterCondition {
-    /// Returns whether the leader probes the cluster for it. The others follow from other records.
+    /// Returns whether the leader determines this condition by probing the cluster. The other
+    /// conditions are derived from stored records.
     #[must_use]
     pub const fn is_probed(self) -> bool {
         !matches!(self, Self::CertificatesValid | Self::ApiAccess | Self::SnapshotRecent)
     }
 
-    /// Returns whether the control plane is degraded while it is unhealthy.
+    /// Returns whether the control plane counts as degraded while this condition is unhealthy.
     #[must_use]
     pub const fn is_of_control_plane(self) -> bool {
         self.is_probed() && !matches!(self, Self::EtcdSpaceAvailable | Self::NodesReady | Self::DnsReady)
@@ -89,15 +90,15 @@ impl ClusterCondition {
 /// The types of a node's conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Display, EnumString, IntoStaticStr, VariantArray)]
 pub enum NodeCondition {
-    /// Its agent is connected to a server.
+    /// The node's agent is connected to a server.
     AgentConnected,
-    /// Its Node exists and is Ready.
+    /// The Kubernetes Node exists and is Ready.
     NodeReady,
-    /// On a control plane: its agent finds all static Pods running and ready.
+    /// Control plane only: the agent reports all static Pods as running and ready.
     StaticPodsReady,
-    /// On a control plane: its API server passes `/readyz`.
+    /// Control plane only: the node's API server passes `/readyz`.
     #[strum(serialize = "APIServerReady")]
     ApiServerReady,
-    /// On a control plane: its etcd member answers and knows a leader.
+    /// Control plane only: the node's etcd member responds and has a leader.
     EtcdMemberReady,
 }

@@ -1,60 +1,63 @@
-//! The input and the result of one round of cordons and evictions. docs/maintenance.md has the rules.
+//! The input and result of one round of cordons and evictions. See docs/maintenance.md.
 
 use serde::{Deserialize, Serialize};
 
-/// The annotation on a Node whose cordon is Muster's. No other cordon is lifted.
+/// The annotation that marks a Node as cordoned by Muster. Muster uncordons only Nodes that have
+/// it.
 pub const CORDONED_BY: &str = "muster/cordoned";
 
-/// The finding of a machine whose packages want a reboot. It is not fatal.
+/// The non-fatal finding reported when a package update requires a reboot.
 pub const REBOOT_REQUIRED: &str = "RebootRequired";
 
-/// One round of cordons and evictions, which takes some seconds at most. The leader
-/// repeats it until no Pod is left.
+/// One round of cordons and evictions, which takes a few seconds at most. The leader repeats it
+/// until all Pods are evicted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Drain {
-    /// Nodes to cordon, and whose Pods are evicted.
+    /// The Nodes to cordon and drain.
     pub drain: Vec<DrainedNode>,
-    /// Names of Nodes whose cordon is lifted, if it is Muster's.
+    /// The names of the Nodes to uncordon, provided that Muster cordoned them.
     pub uncordon: Vec<String>,
 }
 
-/// A Node that is to be emptied.
+/// A Node to drain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DrainedNode {
-    /// Its name.
+    /// The Node's name.
     pub name: String,
-    /// The value of [`CORDONED_BY`], for people, such as `upgrade to v1.34.3`.
+    /// The human-readable reason stored in [`CORDONED_BY`], such as `upgrade to v1.34.3`.
     pub why: String,
-    /// Pods without a controller are evicted too. Nothing makes them again.
+    /// Whether to also evict Pods that have no controller. Such Pods are not recreated.
     pub force: bool,
 }
 
-/// The result of a round.
+/// The result of one drain round.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Drained {
-    /// One for each Node of [`Drain::drain`].
+    /// One entry for each Node in [`Drain::drain`].
     pub nodes: Vec<PodsLeft>,
-    /// Those of [`Drain::uncordon`] that have no cordon of Muster's any more.
+    /// The Nodes from [`Drain::uncordon`] that are no longer cordoned by Muster.
     pub uncordoned: Vec<String>,
-    /// Those among them that somebody else has cordoned, and that stay so.
+    /// The subset of `uncordoned` that stays cordoned because someone else cordoned it.
     pub still_cordoned: Vec<String>,
-    /// Names of all Nodes of the cluster that are not Ready.
+    /// The names of all Nodes in the cluster that are not Ready.
     pub not_ready: Vec<String>,
-    /// Names of all Nodes of the cluster that have a cordon which Muster did not set.
+    /// The names of all Nodes in the cluster that were cordoned by someone other than Muster.
     pub cordoned_by_others: Vec<String>,
 }
 
-/// What keeps a Node from being empty.
+/// The Pods that remain on a draining Node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct PodsLeft {
     /// The Node's name.
     pub node: String,
-    /// Pods that still have to leave; 0: it is drained. Those of DaemonSets and static Pods stay.
+    /// The number of Pods still to be evicted, excluding DaemonSet and static Pods. 0 means that
+    /// the Node is drained.
     pub pods: u32,
-    /// A sentence that names the first of them and why it stays, with its budget; empty if none.
+    /// A message naming the first remaining Pod, why it remains, and its PodDisruptionBudget. Empty
+    /// if no Pod remains.
     pub waits_for: String,
 }

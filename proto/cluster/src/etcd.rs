@@ -1,5 +1,5 @@
-//! One observation of an etcd cluster. The leader makes it itself, or has an agent make it if
-//! Muster does not hold the etcd CA key.
+//! A point-in-time report on an etcd cluster. The leader collects it directly, or through an agent
+//! if Muster does not hold the etcd CA key.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EtcdReport {
-    /// Whether `members` comes from a linearizable read. If not, it is one member's local view, and
-    /// no decision may rest on it.
+    /// Whether `members` comes from a linearizable read. If not, it is one member's local view and
+    /// must not be used for decisions.
     pub has_quorum: bool,
     /// All members.
     pub members: Vec<MemberReport>,
@@ -18,30 +18,30 @@ pub struct EtcdReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MemberReport {
-    /// Its ID in hexadecimal.
+    /// The member ID in hexadecimal.
     pub id: String,
-    /// Its name; empty if it has never started.
+    /// The member name, or empty if the member has never started.
     pub name: String,
-    /// Its peer URLs.
+    /// The member's peer URLs.
     pub peer_urls: Vec<String>,
-    /// Whether it is a learner, which does not vote.
+    /// Whether the member is a non-voting learner.
     pub learner: bool,
-    /// What it answered under its own ID; `None` if it did not.
+    /// The member's status, or `None` if it did not respond with the expected member ID.
     pub status: Option<MemberStatus>,
 }
 
-/// The answer of a member to `Maintenance.Status` (etcd `api/etcdserverpb/rpc.proto`).
+/// A member's response to `Maintenance.Status` (etcd `api/etcdserverpb/rpc.proto`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MemberStatus {
-    /// Such as `3.6.5`.
+    /// The etcd version, such as `3.6.5`.
     pub version: String,
-    /// Whether it knows a leader.
+    /// Whether the member has a leader.
     pub has_leader: bool,
     /// The active alarms of the whole cluster, such as `NOSPACE`.
     pub alarms: Vec<String>,
-    /// The size of its database file.
+    /// The size of the database file, in bytes.
     pub db_bytes: u64,
-    /// Its quota; 0 if it does not report one, as before etcd 3.6.
+    /// The database quota in bytes, or 0 if it is not reported (before etcd 3.6).
     pub quota_bytes: u64,
 }

@@ -1,9 +1,9 @@
-//! What a machine tells about itself: its hardware [`Facts`] and its [`Preflight`] report. They
-//! have this one form in the agent, on the wire, in the state and in the command line.
+//! Data that a machine reports about itself: its hardware [`Facts`] and its [`Preflight`] report.
+//! The agent, the wire format, the replicated state and the CLI all use these types.
 //!
-//! Both are claims: they select records, and let no machine in. Each field below is also a row
-//! of what people see, and says whether it identifies a machine. Its bounds follow from its type.
-//! CONTRIBUTING.md says how to add one.
+//! Both are unverified. They are used to match records and never grant admission. Each field
+//! declares its display label and whether it identifies a machine. Size limits follow from the
+//! field's type. See CONTRIBUTING.md for how to add a field.
 
 mod fields;
 mod placeholder;
@@ -20,25 +20,25 @@ use fields::{Value, fields};
 pub use fields::{Identifies, Row};
 pub use placeholder::is_placeholder;
 
-/// The most entries of one list that a server accepts from an agent.
+/// The maximum number of entries per list that a server accepts from an agent.
 pub const LIST_MAX: usize = 64;
-/// Entries of one list in the state, whoever proposes it.
+/// The maximum number of entries per list in the replicated state, from any source.
 pub const STORED_LIST_MAX: usize = 512;
-/// All facts of one machine, in bytes of JSON. A large machine has 3 KiB, and ten thousand unknown
-/// machines must fit into the state.
+/// The maximum size of one machine's facts, in bytes of JSON. A large machine needs 3 KiB, and the
+/// state must hold 10,000 unapproved machines.
 pub const FACTS_MAX: u64 = 16 * 1024;
 
-/// The [`Finding::check`] of a machine that has joined, and whose kubelet does not run.
+/// The [`Finding::check`] reported when the kubelet is not running on a joined machine.
 pub const KUBELET_DOWN: &str = "KubeletDown";
 
 fields! {
-    /// What a machine claims to be. A fact that it does not know is empty.
+    /// The self-reported identity and hardware of a machine. Unknown facts are empty.
     pub struct Facts {
         /// The kernel's host name.
         hostname: String = ("Hostname", Host),
         /// SMBIOS system UUID, lower case.
         uuid: String = ("UUID", As("uuid")),
-        /// SMBIOS product serial number, or that of the device tree.
+        /// The SMBIOS product serial number, or the device tree's serial number.
         serial: String = ("Serial", As("serial")),
         /// SMBIOS chassis asset tag.
         asset: String = ("Asset", As("serial")),
@@ -46,90 +46,95 @@ fields! {
         board_serial: String = ("Board serial", As("serial")),
         /// SMBIOS system manufacturer.
         manufacturer: String = ("Manufacturer", No),
-        /// SMBIOS product name, or the model of the device tree.
+        /// The SMBIOS product name, or the device tree's model.
         product: String = ("Product", No),
-        /// `/etc/machine-id`. It belongs to the installed system, so it is no mark of the hardware.
+        /// `/etc/machine-id`. It identifies the OS installation, so it is not a hardware
+        /// identifier.
         machine_id: String = ("Machine ID", As("uuid")),
-        /// Of its own ports: lower case with colons, sorted. Of an InfiniBand port, the GUID.
+        /// The MAC addresses of the machine's own ports, sorted, in lower case with colons.
+        /// InfiniBand ports report their GUID.
         macs: Vec<String> = ("MACs", As("mac")),
-        /// From `BOOTIF=` of the kernel's command line.
+        /// The MAC address from `BOOTIF=` on the kernel command line.
         boot_mac: String = ("Boot MAC", As("mac")),
-        /// Global addresses, the one of the default route first.
+        /// The global IP addresses, starting with the address of the default route.
         addresses: Vec<String> = ("Addresses", As("address")),
-        /// e.g. `x86_64`.
+        /// The CPU architecture, such as `x86_64`.
         architecture: String = ("Architecture", No),
-        /// The role that the agent's command line asked for.
+        /// The role requested on the agent's command line.
         wanted_role: String = ("Wants role", No),
-        /// The node name that the agent's command line asked for.
+        /// The node name requested on the agent's command line.
         wanted_node_name: String = ("Wants name", As("node")),
         /// Labels from the agent's command line.
         labels: BTreeMap<String, String> = ("Labels", As("label")),
-        /// Placeholders of the firmware's maker, which were taken as absent.
+        /// Firmware values that were ignored because they are vendor placeholders.
         dropped: Vec<Dropped> = ("Dropped", No),
-        /// The agent's keys do not survive a reboot.
+        /// Whether the agent's keys are lost on reboot.
         ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
-        /// The id of the node that the machine last was, from its journal. It tells a fleet that
-        /// was restored from a backup that the machine has already joined. Sent only at enrolment.
+        /// The machine's previous node ID, from its journal. A fleet restored from a backup uses it
+        /// to detect that the machine has already joined. Sent only at enrolment.
         was_node: String = ("Was node", No),
-        /// The machine's date (2016-12-19), if no certificate of the fleet is valid on it. Sent
-        /// only at enrolment.
+        /// The machine's date, such as 2016-12-19, if none of the fleet's certificates is valid on
+        /// that date. Sent only at enrolment.
         wrong_clock: String = ("Wrong clock", No),
-        /// The public id of an enrolment token that was refused, or `malformed`. Sent only when the
-        /// machine enrols without that token.
+        /// The public ID of a rejected enrolment token, or `malformed`. Sent only when the machine
+        /// then enrols without that token.
         refused_token: String = ("Refused token", No),
     }
 }
 
 fields! {
-    /// What a machine looks like before anything is done to it. No secret leaves a server before
-    /// this has passed.
+    /// The results of a machine's preflight checks. Servers send a machine no secrets until its
+    /// report passes.
     pub struct Preflight {
-        /// e.g. `v1.36.2`; empty if not found.
+        /// The kubeadm version, such as `v1.36.2`. Empty if kubeadm is not installed.
         kubeadm_version: String = ("kubeadm", No),
-        /// e.g. `v1.36.2`; empty if not found.
+        /// The kubelet version, such as `v1.36.2`. Empty if the kubelet is not installed.
         kubelet_version: String = ("kubelet", No),
-        /// e.g. `v1.36.2`; empty if not found.
+        /// The kubectl version, such as `v1.36.2`. Empty if kubectl is not installed.
         kubectl_version: String = ("kubectl", No),
-        /// Of a control plane: the tag of the image in its API server's static Pod, e.g. `v1.36.2`.
+        /// Control plane only: the image tag of the API server's static Pod, such as `v1.36.2`.
         api_server_version: String = ("API server", No),
-        /// Of a control plane: `--cluster-signing-duration` in its controller manager's static Pod,
-        /// e.g. `720h`; empty if the flag is not set.
+        /// Control plane only: the controller manager's `--cluster-signing-duration`, such as
+        /// `720h`. Empty if the flag is not set.
         signing_duration: String = ("", No),
-        /// When `kubeadm upgrade` last wrote here, by the machine's clock, in milliseconds since
-        /// the Unix epoch; 0: never.
+        /// The time of the last write by `kubeadm upgrade`, in milliseconds since the Unix epoch on
+        /// the machine's clock. 0 if it has never run.
         upgraded_ms: u64 = ("", No),
-        /// e.g. `containerd 2.1.9`; empty if no socket answers.
+        /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
+        /// responds.
         container_runtime: String = ("Runtime", No),
-        /// Path of the socket that answers.
+        /// The path of the CRI socket that responded.
         cri_socket: String = ("CRI socket", No),
-        /// The kernel's release.
+        /// The kernel release.
         kernel: String = ("Kernel", No),
-        /// The machine's clock, milliseconds since the Unix epoch. A server keeps only the offset.
+        /// The machine's clock, in milliseconds since the Unix epoch. The server stores only the
+        /// offset.
         agent_unix_ms: u64 = ("", No),
-        /// The machine's clock minus the server's when the report came in, milliseconds. The server
-        /// sets it.
+        /// The machine's clock minus the server's clock when the report arrived, in milliseconds.
+        /// Set by the server.
         clock_offset_ms: i64 = ("", No),
-        /// Any swap is in use.
+        /// Whether any swap is enabled.
         swap_on: bool = ("Swap", No, "on"),
-        /// Kubernetes' TCP ports that are already in use.
+        /// The TCP ports that Kubernetes needs and that are already in use.
         ports_in_use: Vec<u16> = ("Ports in use", No),
-        /// Paths left from an earlier life.
+        /// Paths left over from an earlier installation.
         leftovers: Vec<String> = ("Leftovers", No),
-        /// Its journal says that it has joined, so leftovers are expected.
+        /// Whether the agent's journal records a completed join, in which case leftovers are
+        /// expected.
         joined: bool = ("Member", No),
-        /// Phases of `kubeadm join` that its kubeadm can run alone, as its help lists them.
+        /// The `kubeadm join` phases that can run individually, as listed in kubeadm's help.
         join_phases: Vec<String> = ("", No),
-        /// Of a control plane that has joined: its certificates, kubeconfigs and authorities.
+        /// Joined control plane only: the expiry of each certificate, kubeconfig and CA.
         certificates: Vec<CertificateEnd> = ("", No),
-        /// Of a control plane that has joined: kubeadm's static Pods that do not run, such as
+        /// Joined control plane only: kubeadm's static Pods that are not running, such as
         /// `kube-apiserver`.
         stopped_pods: Vec<String> = ("Not running", No),
-        /// Of a control plane, also before it has joined: `etcd` and `kube-apiserver` if they fail
-        /// their readiness checks, as when etcd has no quorum.
+        /// Control plane only, also during the join: `etcd` and `kube-apiserver` if they fail their
+        /// readiness checks, for example because etcd has no quorum.
         unready_pods: Vec<String> = ("Not ready", No),
-        /// Of a simulated machine: the faults that its simulated cluster shows, separated by spaces.
+        /// Simulated machines only: the space-separated faults of the simulated cluster.
         simulated_faults: String = ("", No),
-        /// Checks that did not pass.
+        /// The checks that failed.
         findings: Vec<Finding> = ("Finding", No),
     }
 }
@@ -138,30 +143,30 @@ fields! {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Dropped {
-    /// Name of the field.
+    /// The name of the fact.
     pub field: String,
-    /// The value that the firmware gave.
+    /// The value reported by the firmware.
     pub value: String,
 }
 
-/// One check that did not pass.
+/// A failed preflight check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Finding {
-    /// Name of the check, e.g. `KubeadmMissing`.
+    /// The name of the check, such as `KubeadmMissing`.
     pub check: String,
-    /// What is wrong, and what to do.
+    /// A description of the problem and how to fix it.
     pub message: String,
-    /// It holds the join back. Other findings are only shown.
+    /// Whether the finding blocks the join. Other findings are only displayed.
     pub fatal: bool,
 }
 
 impl Facts {
-    /// Normalises the facts that an agent sent. Values that are compared get one spelling. Those
-    /// that appear in the server's own messages get a harmless form.
+    /// Validates and normalises the facts sent by an agent. Values used in comparisons are
+    /// canonicalised, and values used in server messages are sanitised.
     ///
     /// # Errors
-    /// A sentence, if a text, a list or all facts together are too long.
+    /// Returns a message if a string, a list or the facts as a whole exceed their size limit.
     pub fn accepted(mut self) -> Result<Self, String> {
         for (_, value) in self.values() {
             if value.texts().iter().any(|text| text.len() > claim::TEXT_MAX) {
@@ -178,15 +183,15 @@ impl Facts {
         self.macs.dedup();
         self.wrong_clock = claim::day(&self.wrong_clock);
         self.refused_token = claim::word(&self.refused_token);
-        // The state checks this too. Checking here keeps commands that would be refused out of the
+        // The state machine checks this too. Checking here keeps invalid commands out of the Raft
         // log.
         self.check_length().map(|()| self)
     }
 
-    /// Refuses facts that are too long together, though each is short enough.
+    /// Checks the total serialised size of the facts.
     ///
     /// # Errors
-    /// A sentence that names [`FACTS_MAX`].
+    /// Returns a message if the size exceeds [`FACTS_MAX`].
     pub fn check_length(&self) -> Result<(), String> {
         if serde_json::to_vec(self).is_ok_and(|json| json.len() as u64 <= FACTS_MAX) {
             return Ok(());
@@ -194,7 +199,7 @@ impl Facts {
         Err(format!("what the machine claims is longer than {FACTS_MAX} bytes"))
     }
 
-    /// The few facts by which a person knows a machine, for a small screen.
+    /// Returns only the facts that help a person recognise the machine, for compact displays.
     #[must_use]
     pub fn summary(&self) -> Self {
         let Self { hostname, uuid, serial, manufacturer, product, macs, addresses, .. } = self.clone();
@@ -202,7 +207,8 @@ impl Facts {
         Self { hostname, uuid, serial, product, macs, addresses, ..Self::default() }
     }
 
-    /// Whether all that a selector asks for holds; true for an empty one.
+    /// Returns whether the facts match every field that `selector` sets. An empty selector matches
+    /// all machines.
     #[must_use]
     pub fn fit(&self, selector: &Selector) -> bool {
         let same = |wanted: &str, claimed: &str| wanted.is_empty() || wanted.eq_ignore_ascii_case(claimed);
@@ -220,32 +226,32 @@ impl Facts {
 }
 
 impl Preflight {
-    /// Normalises a report that an agent sent. It is cut to its limits, and the machine's clock is
-    /// replaced by its offset from `now_ms`, the server's clock.
+    /// Normalises a report sent by an agent. Truncates it to the size limits and replaces the
+    /// machine's clock with its offset from the server's clock, `now_ms`.
     #[must_use]
     pub fn accepted(self, now_ms: u64) -> Self {
         let offset = i128::from(self.agent_unix_ms) - i128::from(now_ms);
         Self { agent_unix_ms: 0, clock_offset_ms: i64::try_from(offset).unwrap_or(i64::MAX), ..self.cut(LIST_MAX) }
     }
 
-    /// Whether nothing holds the join back.
+    /// Returns whether the report has no fatal findings.
     #[must_use]
     pub fn passes(&self) -> bool {
         !self.findings.iter().any(|finding| finding.fatal)
     }
 
-    /// The finding of that check, if it did not pass.
+    /// Returns the finding for `check`, or `None` if that check passed.
     #[must_use]
     pub fn finding(&self, check: &str) -> Option<&Finding> {
         self.findings.iter().find(|finding| finding.check == check)
     }
 
-    /// Its certificates of one kind.
+    /// Returns the certificates of the given kind.
     pub fn certificates_of(&self, kind: CertificateKind) -> impl Iterator<Item = &CertificateEnd> {
         self.certificates.iter().filter(move |certificate| certificate.kind == kind)
     }
 
-    /// Whether the reports differ in anything but the clock.
+    /// Returns whether the reports differ, ignoring `agent_unix_ms`.
     #[must_use]
     pub fn differs_from(&self, other: &Self) -> bool {
         let timeless = |report: &Self| Self { agent_unix_ms: 0, ..report.clone() };

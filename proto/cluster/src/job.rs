@@ -1,82 +1,86 @@
-//! The kinds of jobs: the closed list of what an agent can be asked to do. State, server, command
-//! line and agent all use this one list. CONTRIBUTING.md says how to add a kind.
+//! The fixed set of jobs that an agent can run, shared by the state machine, server, CLI and agent.
+//! See CONTRIBUTING.md for how to add a kind.
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 
-/// What a job does. Its word, in kebab case, names it on the wire and on the command line. Add new
-/// kinds at the end: [`JobKinds`] stores a kind by its place.
+/// The operation that a job performs. The wire format and the CLI use the kebab-case name. Add new
+/// kinds at the end, because [`JobKinds`] stores kinds by position.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, EnumString, IntoStaticStr, VariantArray,
 )]
 #[strum(serialize_all = "kebab-case")]
 pub enum JobKind {
-    /// `kubeadm init`.
+    /// Runs `kubeadm init`.
     Init,
-    /// A control-plane join up to, not including, etcd.
+    /// Runs the phases of a control plane join that precede etcd.
     JoinPrepare,
-    /// The etcd phase of a control-plane join.
+    /// Runs the etcd phase of a control plane join.
     JoinEtcd,
-    /// The rest of a control-plane join.
+    /// Runs the remaining phases of a control plane join.
     JoinFinish,
-    /// A control-plane join in one call.
+    /// Runs a complete control plane join in one kubeadm invocation.
     JoinWhole,
-    /// A worker join.
+    /// Joins a worker.
     JoinWorker,
-    /// Watch the own Node until it is Ready.
+    /// Waits until the machine's Node is Ready.
     WaitReady,
-    /// `kubeadm reset`, and removal of what was laid down.
+    /// Runs `kubeadm reset` and removes the files that Muster wrote.
     Reset,
-    /// Run the preflight checks now, and report versions and findings anew.
+    /// Reruns the preflight checks and reports the current versions and findings.
     Inspect,
-    /// Renew the certificates of a control plane, and restart the programs that do not read them
-    /// again.
+    /// Renews a control plane node's certificates and restarts the components that do not reload
+    /// them.
     RenewCertificates,
-    /// Take a snapshot of the own etcd, check it, and send it to the servers.
+    /// Takes a snapshot of the local etcd member, verifies it and uploads it to the servers.
     TakeSnapshot,
-    /// Check that a control plane of the cluster runs here already. It takes the place of a join.
+    /// Verifies that the machine already runs a control plane of the cluster. Replaces the join.
     Adopt,
-    /// Give a control plane back its patches, and its kubeconfigs their second authority.
+    /// Corrects drift on a control plane node: reapplies its patches and restores the second CA in
+    /// its kubeconfigs.
     KeepControlPlane,
-    /// Give a worker's kubelet back its patches.
+    /// Corrects drift on a worker by reapplying its kubelet patches.
     KeepWorker,
-    /// Get the programs and images of another version, and check them. Nothing that runs changes.
+    /// Downloads and verifies the binaries and images of another version, without changing running
+    /// components.
     FetchPrograms,
-    /// Give the own member of etcd another image, within the same version of Kubernetes.
+    /// Changes the image of the local etcd member without changing the Kubernetes version.
     UpgradeEtcd,
-    /// Bring the static Pods of a control plane to another version. Its kubelet stays.
+    /// Upgrades a control plane node's static Pods, but not its kubelet.
     UpgradeControlPlane,
-    /// Bring the kubelet to another version, and wait until the own Node is Ready with it.
+    /// Upgrades the kubelet and waits until the Node is Ready at the new version.
     UpgradeKubelet,
-    /// Reboot the machine.
+    /// Reboots the machine.
     Reboot,
 }
 
 /// The path of the kubeadm configuration that resumes a [`JobKind::JoinWhole`]. It discovers the
-/// cluster through `admin.conf`, because the bootstrap token may have ended.
+/// cluster through `admin.conf`, because the bootstrap token may have expired.
 pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
 
-/// Whom a kind of job serves, and with that who starts it.
+/// The purpose of a job kind, which determines who starts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobScope {
-    /// A step of the machine's own join. The conductor starts it.
+    /// A step of the machine's own join, started by the controller.
     Join,
-    /// Host work for the cluster, such as an upgrade or a snapshot. A server starts it.
+    /// Work on a host for the whole cluster, such as an upgrade or etcd snapshot. Started by a
+    /// server.
     Cluster,
-    /// Work on a machine that has joined. An operator orders it.
+    /// Work on a joined machine, requested by a user.
     Node(Orderable),
 }
 
-/// How an operator orders a kind of job.
+/// The requirements for a job that a user can request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Orderable {
-    /// True: it takes the role `administer`. False: the role `approve` is enough for a worker.
+    /// Whether the `administer` role is always required. If false, `approve` is enough for a
+    /// worker.
     pub needs_administrator: bool,
-    /// What its one argument is, such as `VERSION`; `None` if it takes none.
+    /// The name of the job's single argument, such as `VERSION`, or `None` if it takes no argument.
     pub argument: Option<&'static str>,
 }
 
-/// Work that only one node of a cluster may do at a time.
+/// A kind of work that only one node per cluster may perform at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum PermitKind {
@@ -84,60 +88,61 @@ pub enum PermitKind {
     Init,
     /// Joining etcd.
     EtcdJoin,
-    /// Work that may stop a control plane for a moment. A node holds it as long as it has an open
-    /// order of such a kind. It is never held together with [`Self::EtcdJoin`].
+    /// Work that may briefly stop a control plane node. A node holds this permit while it has an
+    /// unfinished job that needs it. Mutually exclusive with [`Self::EtcdJoin`].
     ControlPlane,
 }
 
 impl JobKind {
-    /// Every kind.
+    /// All job kinds.
     pub const ALL: &[Self] = Self::VARIANTS;
 
-    /// Its scope, and the minutes after which the agent ends it as failed. The limits of joins
-    /// exceed kubeadm's own, added up: 14 minutes for a worker, 23 for a control plane.
+    /// Returns the scope and the timeout in minutes. Join timeouts exceed the sum of kubeadm's own
+    /// timeouts: 14 minutes for a worker and 23 for a control plane node.
     const fn row(self) -> (JobScope, u64) {
         match self {
             Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole => (JobScope::Join, 30),
             Self::JoinEtcd | Self::JoinWorker => (JobScope::Join, 20),
             Self::Reset | Self::Adopt => (JobScope::Join, 5),
-            // Some GB over a slow line, and still before the next one is due.
+            // Allows several GB over a slow link, and still ends before the next snapshot is due.
             Self::TakeSnapshot => (JobScope::Cluster, 50),
-            // A Node waits for a network plugin as long as it takes.
+            // A Node is not Ready until a network plugin is installed, which can take arbitrarily
+            // long.
             Self::WaitReady => (JobScope::Join, 24 * 60),
             Self::KeepControlPlane | Self::KeepWorker => (JobScope::Cluster, 5),
-            // Some hundred MB for each of hundreds of machines, from one place.
+            // Hundreds of machines may each download hundreds of MB from the same source.
             Self::FetchPrograms => (JobScope::Cluster, 60),
-            // kubeadm waits five minutes for each static Pod, and as long again when it goes back.
+            // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
             Self::UpgradeEtcd | Self::UpgradeControlPlane => (JobScope::Cluster, 45),
             Self::UpgradeKubelet | Self::Reboot => (JobScope::Cluster, 15),
             Self::Inspect => (JobScope::Node(Orderable { needs_administrator: false, argument: None }), 5),
-            // A kubelet waits up to five minutes before it starts a container again.
+            // The kubelet's container restart backoff is up to 5 minutes.
             Self::RenewCertificates => (JobScope::Node(Orderable { needs_administrator: true, argument: None }), 15),
         }
     }
 
-    /// Whom it serves.
+    /// Returns the job's scope.
     pub const fn scope(self) -> JobScope {
         self.row().0
     }
 
-    /// How long one call may take, milliseconds.
+    /// Returns the timeout for one run of the job, in milliseconds.
     pub const fn limit_ms(self) -> u64 {
         self.row().1 * 60_000
     }
 
-    /// How an operator orders it; `None` if none can.
+    /// Returns the requirements for requesting the job, or `None` if users cannot request it.
     pub const fn orderable(self) -> Option<Orderable> {
         if let JobScope::Node(orderable) = self.scope() { Some(orderable) } else { None }
     }
 
-    /// The permit that it needs, if it is exclusive in its cluster.
+    /// Returns the permit that the job needs, if it is exclusive within its cluster.
     pub const fn permit(self) -> Option<PermitKind> {
         match self {
             Self::Init => Some(PermitKind::Init),
             Self::JoinEtcd | Self::JoinWhole => Some(PermitKind::EtcdJoin),
             Self::RenewCertificates | Self::KeepControlPlane => Some(PermitKind::ControlPlane),
-            // A worker needs no permit for the last two.
+            // Workers need no permit for `UpgradeKubelet` and `Reboot`.
             Self::UpgradeEtcd | Self::UpgradeControlPlane | Self::UpgradeKubelet | Self::Reboot => {
                 Some(PermitKind::ControlPlane)
             }
@@ -145,7 +150,7 @@ impl JobKind {
         }
     }
 
-    /// Its id as a step of a join.
+    /// Returns the job's step ID within a join.
     pub fn step_id(self) -> &'static str {
         match self {
             Self::JoinPrepare => "prepare",
@@ -157,29 +162,29 @@ impl JobKind {
         }
     }
 
-    /// It is a step of the machine's own join.
+    /// Returns whether the job is a step of the machine's own join.
     pub const fn is_step(self) -> bool {
         matches!(self.scope(), JobScope::Join)
     }
 
-    /// It runs `kubeadm init` or `kubeadm join`: doing it twice does harm, and half of it must be
-    /// reset. Every other kind must be safe to repeat.
+    /// Returns whether the job runs `kubeadm init` or `kubeadm join`. Such jobs are not idempotent,
+    /// and a partial run requires a reset. All other kinds must be idempotent.
     pub const fn is_join_call(self) -> bool {
         self.begins_join() || matches!(self, Self::JoinEtcd | Self::JoinFinish)
     }
 
-    /// It is the first call of a join, and so needs a clean machine.
+    /// Returns whether the job is the first step of a join, and therefore needs a clean machine.
     pub const fn begins_join(self) -> bool {
         matches!(self, Self::Init | Self::JoinPrepare | Self::JoinWhole | Self::JoinWorker)
     }
 
-    /// Once it is done, the machine is a member of its cluster.
+    /// Returns whether the machine is a cluster member once the job succeeds.
     pub const fn ends_join(self) -> bool {
         matches!(self, Self::Init | Self::JoinFinish | Self::JoinWhole | Self::JoinWorker | Self::Adopt)
     }
 
-    /// It is a step after the machine has become a member: its failure undoes nothing, and it alone
-    /// is tried again.
+    /// Returns whether the job is a step that runs after the machine has become a member. If it
+    /// fails, nothing is rolled back and only this step is retried.
     pub const fn follows_join(self) -> bool {
         matches!(self, Self::WaitReady)
     }
@@ -190,17 +195,19 @@ impl JobKind {
         matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole)
     }
 
-    /// It only looks, perhaps for ever, so the agent runs it beside its one other job.
+    /// Returns whether the job is read-only. Such a job may run indefinitely, so the agent runs it
+    /// concurrently with one other job.
     pub const fn only_looks(self) -> bool {
         matches!(self, Self::WaitReady)
     }
 }
 
 impl Orderable {
-    /// Checks an argument: none, or one word that no program takes for an option.
+    /// Validates a job argument. It must be absent, or a single word that cannot be mistaken for an
+    /// option.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// Returns a message if the argument is unexpected, missing or malformed.
     pub fn check(self, argument: &str) -> Result<(), String> {
         let is_word = argument.starts_with(char::is_alphanumeric) && crate::claim::word(argument) == argument;
         match self.argument {
@@ -213,7 +220,7 @@ impl Orderable {
     }
 }
 
-/// A set of kinds, one bit for each. A server can store it even if it does not know them all.
+/// A bit set of job kinds. A server can store it even if it contains unknown kinds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct JobKinds(u64);
@@ -221,10 +228,10 @@ pub struct JobKinds(u64);
 const _: () = assert!(JobKind::ALL.len() <= u64::BITS as usize);
 
 impl JobKinds {
-    /// Every kind, also those that are added later.
+    /// The set of all kinds, including kinds added in later versions.
     pub const EVERY: Self = Self(u64::MAX);
 
-    /// Whether that kind is in the set.
+    /// Returns whether the set contains `kind`.
     pub const fn contains(self, kind: JobKind) -> bool {
         self.0 & (1 << kind as u32) != 0
     }
@@ -241,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_kind_keeps_its_word_and_its_bit() {
+    fn job_kind_names_and_bits_are_stable() {
         let known: JobKinds =
             ["init", "join-worker", "inspect"].iter().map(|word| word.parse::<JobKind>().unwrap()).collect();
         assert_eq!(known, JobKinds(1 | (1 << 5) | (1 << 8)));
@@ -249,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn permits_that_are_granted_are_for_steps_and_that_of_control_planes_is_not() {
+    fn only_control_plane_permit_is_for_non_join_jobs() {
         assert!(JobKind::ALL.iter().all(|kind| match kind.permit() {
             Some(PermitKind::Init | PermitKind::EtcdJoin) => kind.is_step(),
             Some(PermitKind::ControlPlane) => !kind.is_step(),
@@ -258,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn an_argument_is_one_word_that_is_no_option() {
+    fn argument_must_be_single_non_option_word() {
         let takes = Orderable { needs_administrator: true, argument: Some("VERSION") };
         assert_eq!(takes.check("v1.34.3+fips.1"), Ok(()));
         for bad in ["", "--force", "a b", "a;b", "a…", &"a".repeat(65)] {

@@ -1,4 +1,4 @@
-//! JSON as it is sent: a spec with the fields of the cluster file, and what a newer program wrote.
+//! JSON encoding of cluster specs, and tolerant parsing of JSON written by newer versions.
 
 use serde::de::{
     DeserializeOwned, Deserializer, IntoDeserializer, Visitor,
@@ -10,11 +10,11 @@ use serde_json::{Error, Value};
 use crate::{ClusterSpec, check::Fault};
 
 impl ClusterSpec {
-    /// Reads a spec that somebody wrote. A field that is not known is an error: what is misspelt
-    /// must not be ignored.
+    /// Parses a user-written spec. Unknown fields are rejected so that typos are not silently
+    /// ignored.
     ///
     /// # Errors
-    /// The first field that can't be read, and why.
+    /// Returns the first field that cannot be parsed, with the reason.
     pub fn from_json(text: &str) -> Result<Self, Fault> {
         let fault = |field: String, error: &Error| Fault { field, problem: error.to_string() };
         let document: Value = serde_json::from_str(text).map_err(|error| fault("spec".to_owned(), &error))?;
@@ -22,28 +22,27 @@ impl ClusterSpec {
             .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))
     }
 
-    /// Reads a spec from a server's response. The server may be newer than this program, so unknown
-    /// fields are ignored.
+    /// Parses a spec from a server response. Unknown fields are ignored because the server may be
+    /// newer than this binary.
     ///
     /// # Errors
-    /// If it has a known field with a value that is not known.
+    /// Fails if the JSON is invalid or a known field has an unknown value.
     pub fn from_answer(text: &str) -> Result<Self, Error> {
         from_newer(text)
     }
 
-    /// The spec as it is sent and stored.
+    /// Returns the JSON form in which the spec is sent and stored.
     #[must_use]
     pub fn to_json(&self) -> Value {
-        // Every field is text, a number, a list, or JSON already.
+        // Cannot fail: every field is a string, a number, a list or already JSON.
         serde_json::to_value(self).unwrap_or_default()
     }
 }
 
-/// Reads JSON of a program that may be newer than this one: fields that are not known are passed
-/// over, at any depth.
+/// Parses JSON that a newer version may have written, ignoring unknown fields at any depth.
 ///
 /// # Errors
-/// If it is no JSON, or a known field has a value of another type.
+/// Fails if `text` is not JSON or a known field has the wrong type.
 pub fn from_newer<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     // Try the strict parser first: usually all fields are known, and it is much cheaper.
     serde_json::from_str(text).or_else(|_| T::deserialize(Tolerant(serde_json::from_str(text)?)))
@@ -111,7 +110,7 @@ mod tests {
     use super::*;
     use crate::{Admission, Certificates, KeyAlgorithm};
 
-    /// All fields there are.
+    /// Returns a spec with every field set.
     fn whole() -> Value {
         json!({
             "name": "prod",
@@ -132,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_spec_comes_back_as_it_was_written_with_every_field() {
+    fn spec_round_trips_through_json() {
         let spec = ClusterSpec::from_json(&whole().to_string()).unwrap();
         assert_eq!(spec.to_json(), whole());
         assert_eq!(spec.key_algorithm, Some(KeyAlgorithm::EcdsaP256));
@@ -141,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_refused_with_its_field_and_what_there_is() {
+    fn parse_errors_name_field_and_valid_values() {
         let refused = |change: fn(&mut Value)| {
             let mut spec = whole();
             change(&mut spec);
@@ -168,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_of_a_newer_server_is_read_as_far_as_it_is_known() {
+    fn unknown_fields_in_server_response_are_ignored() {
         let mut newer = whole();
         newer["flavour"] = "new".into();
         newer["kubernetes"]["flavour"] = json!({ "deep": [1] });

@@ -1,8 +1,9 @@
-//! Labels and taints of a pool, and how a change of them reaches a Node that exists.
+//! A pool's labels and taints, and the patches that apply changes to existing Nodes.
 //!
-//! What a kubelet may set follows its `--node-labels` and the admission plugin NodeRestriction
-//! (kubernetes `staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go`): outside of the
-//! namespaces of Kubernetes any label, inside of them the well-known ones and two namespaces.
+//! The labels that a kubelet may set follow `--node-labels` and the NodeRestriction admission
+//! plugin (kubernetes `staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go`). Any label
+//! outside the Kubernetes namespaces is allowed. Inside them, only the well-known labels and 2
+//! sub-namespaces are allowed.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{NodeName, Pool};
 
-/// Labels in the namespaces of Kubernetes that a kubelet may set.
+/// The labels in the Kubernetes namespaces that a kubelet may set.
 const WELL_KNOWN: [&str; 11] = [
     "kubernetes.io/hostname",
     "topology.kubernetes.io/zone",
@@ -28,10 +29,11 @@ const WELL_KNOWN: [&str; 11] = [
 const KUBELETS_NAMESPACES: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 const KUBERNETES_NAMESPACES: [&str; 2] = ["kubernetes.io", "k8s.io"];
 
-/// kubeadm's own label and taint of control planes: never taken away, even if a pool had named it.
+/// The key of kubeadm's control plane label and taint. It is never removed, even if a pool used to
+/// list it.
 const KUBEADMS: &str = "node-role.kubernetes.io/control-plane";
 
-/// Whether a kubelet that is given this label starts, and gets its Node with it.
+/// Returns whether a kubelet may set this label when it registers its Node.
 #[must_use]
 pub fn kubelet_may_set(key: &str) -> bool {
     let Some((namespace, _)) = key.split_once('/') else { return true };
@@ -41,23 +43,23 @@ pub fn kubelet_may_set(key: &str) -> bool {
         || KUBELETS_NAMESPACES.iter().any(|of| is_in(of))
 }
 
-/// The labels and taints that Muster gives a Node.
+/// The labels and taints that Muster applies to a Node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Labelling {
-    /// Values by key.
+    /// The label values by key.
     pub labels: BTreeMap<String, String>,
-    /// Each `key=value:Effect` or `key:Effect`.
+    /// The taints, each written as `key=value:Effect` or `key:Effect`.
     pub taints: Vec<String>,
 }
 
 impl Labelling {
-    /// All that the pool names.
+    /// Returns all labels and taints of `pool`.
     pub fn of(pool: &Pool) -> Self {
         Self { labels: pool.labels.clone(), taints: pool.taints.clone() }
     }
 
-    /// What a kubelet of the pool registers its Node with.
+    /// Returns the labels and taints that a kubelet in `pool` sets when it registers its Node.
     pub fn at_registration(pool: &Pool) -> Self {
         let mut own = Self::of(pool);
         own.labels.retain(|key, _| kubelet_may_set(key));
@@ -65,22 +67,22 @@ impl Labelling {
     }
 }
 
-/// A change of labels and taints for some Nodes.
+/// A change of labels and taints for a set of Nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Relabel {
-    /// The Nodes.
+    /// The Nodes to update.
     pub nodes: Vec<NodeName>,
-    /// What Muster gave them before.
+    /// The labels and taints that Muster applied previously.
     pub from: Labelling,
-    /// What they get now.
+    /// The desired labels and taints.
     pub to: Labelling,
 }
 
 impl Relabel {
-    /// The JSON merge patch for one Node object; `None` if it needs none. Only what differs between
-    /// `from` and `to` is touched: what others have added stays, and a taint that a controller has
-    /// taken away does not come back.
+    /// Returns the JSON merge patch for a Node object, or `None` if the Node is up to date. The
+    /// patch covers only differences between `from` and `to`. It preserves entries added by others,
+    /// and does not restore a taint that a controller removed.
     pub fn patch(&self, node: &Value) -> Option<Value> {
         let (from, to) = (&self.from.labels, &self.to.labels);
         let changed = from.keys().chain(to.keys()).filter(|key| from.get(*key) != to.get(*key));
@@ -94,7 +96,8 @@ impl Relabel {
         if taints == present {
             return (!labels.is_empty()).then(|| json!({ "metadata": { "labels": labels } }));
         }
-        // The list is replaced as a whole, so only if nobody has changed the Node since.
+        // A merge patch replaces the whole list, so `resourceVersion` guards against concurrent
+        // changes.
         let metadata = json!({ "labels": labels, "resourceVersion": node["metadata"]["resourceVersion"] });
         Some(json!({ "metadata": metadata, "spec": { "taints": taints } }))
     }
@@ -104,7 +107,7 @@ impl Relabel {
             one.taints.iter().filter(|text| !other.taints.contains(text)).filter_map(|text| taint(text)).collect()
         };
         let (gone, new) = (only_in(&self.from, &self.to), only_in(&self.to, &self.from));
-        // A Node has at most one taint with one key and effect.
+        // A Node has at most one taint per key and effect.
         let is_alike = |a: &Value, b: &Value| a["key"] == b["key"] && a["effect"] == b["effect"];
         let is_in = |all: &[Value], one: &Value| all.iter().any(|other| is_alike(one, other));
         let mut taints = present.to_vec();
@@ -120,7 +123,7 @@ impl Relabel {
     }
 }
 
-/// A taint as the API has it.
+/// Parses a taint into its Kubernetes API representation.
 fn taint(text: &str) -> Option<Value> {
     let (what, effect) = text.rsplit_once(':')?;
     Some(match what.split_once('=').unwrap_or((what, "")) {
@@ -142,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_pool_has_changed_is_touched_and_a_second_time_nothing() {
+    fn patch_is_minimal_and_idempotent() {
         let relabel = mk_relabel(
             json!({ "labels": { "old": "1", "rack": "6", "same": "x" }, "taints": ["old:NoSchedule", "team=a:NoSchedule", "startup:NoExecute"] }),
             json!({ "labels": { "new": "", "rack": "7", "same": "x" }, "taints": ["new:NoExecute", "team=b:NoSchedule", "startup:NoExecute"] }),
@@ -160,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_control_plane_keeps_the_label_and_the_taint_of_kubeadm() {
+    fn kubeadm_control_plane_label_and_taint_are_never_removed() {
         let text = format!("{KUBEADMS}:NoSchedule");
         let relabel =
             mk_relabel(json!({ "labels": { KUBEADMS: "" }, "taints": [text] }), json!({ "labels": {}, "taints": [] }));
@@ -169,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kubelet_sets_its_own_labels_and_not_those_that_roles_rest_on() {
+    fn kubelet_may_not_set_restricted_labels() {
         for own in [
             "rack",
             "example.com/rack",

@@ -1,16 +1,18 @@
-//! A cluster as an operator writes it. It has this one form in the cluster file, on the wire, in
-//! the state and where two are compared.
+//! The cluster model shared by Muster's server, agent and CLI.
 //!
-//! Reading order: [`ClusterSpec`], [`words`] (closed lists of words), [`names`] (what Kubernetes
-//! takes for a name), [`selector`] (which machine), [`check`](ClusterSpec::faults) (what can't be),
-//! [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in),
-//! [`job`] (what an agent can be asked to do), [`labelling`] (labels and taints of Nodes).
-//! [`naming`] makes names from claims, and [`listed`] finds mistakes in an inventory.
-//! What machines tell about themselves has one form too: [`facts`]. So has what their cluster
-//! requires of them: [`requirements`].
+//! The central type is [`ClusterSpec`], the desired state of a cluster. The cluster file, the wire
+//! format and the replicated state all use it. [`ClusterSpec::faults`] validates a spec, and
+//! [`ClusterSpec::changes`] compares two specs.
 //!
-//! Absent on purpose: what depends on a version of Kubernetes or of kubeadm, and what depends on
-//! other clusters. I/O.
+//! - Parts of a spec: [`words`] (string enums), [`names`] (Kubernetes names and networks),
+//!   [`selector`] (machine matching), [`naming`] (node name patterns), [`listed`] (inventory
+//!   validation) and [`labelling`] (Node labels and taints).
+//! - Data exchanged with agents: [`facts`] (what a machine reports), [`requirements`] (the inputs
+//!   of its preflight checks), [`job`] (the work that an agent can run) and [`cause`] (why a job
+//!   failed).
+//!
+//! This crate performs no I/O. Validation that depends on the Kubernetes or kubeadm version, or on
+//! other clusters, lives elsewhere.
 
 pub mod cause;
 pub mod certificates;
@@ -50,143 +52,147 @@ pub use requirements::Requirements;
 pub use selector::Selector;
 pub use words::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 
-/// What an operator wrote about a cluster. The fields are those of the cluster file.
+/// The desired state of a cluster. The fields match those of the cluster file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct ClusterSpec {
-    /// DNS-1123 label, unique in the fleet. A cluster file has it under `metadata`.
+    /// The cluster name, a DNS-1123 label that is unique in the fleet. The cluster file sets it
+    /// under `metadata`.
     #[serde(skip_serializing_if = "is_default")]
     pub name: String,
-    /// What Kubernetes itself has to know.
+    /// The cluster-wide Kubernetes settings.
     #[serde(skip_serializing_if = "is_default")]
     pub kubernetes: Kubernetes,
     /// The key algorithm of the cluster's CAs.
     #[serde(skip_serializing_if = "is_default")]
     pub key_algorithm: Option<KeyAlgorithm>,
-    /// The default for pools that set none.
+    /// The default admission mode for pools that do not set one.
     #[serde(skip_serializing_if = "is_default")]
     pub admission: Option<Admission>,
-    /// In the order of the cluster file.
+    /// The node pools, in cluster file order.
     #[serde(skip_serializing_if = "is_default")]
     pub pools: Vec<Pool>,
-    /// Fields that are merged into kubeadm's files.
+    /// Fields to merge into the generated kubeadm configuration.
     #[serde(skip_serializing_if = "is_default")]
     pub kubeadm: KubeadmFields,
-    /// `false`: no snapshot of its etcd is taken each hour.
+    /// Set to `false` to disable hourly etcd snapshots.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_snapshots: Option<bool>,
-    /// The hours in which upgrades and required reboots begin, see [`maintenance`]; empty: always.
+    /// The windows in which upgrades and required reboots may start; see [`maintenance`]. Empty
+    /// means any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
-    /// Paths of files with Kubernetes objects, relative to the cluster file. Only a cluster file
-    /// has them: the command line sends the files' content beside the spec, which is not sealed.
+    /// Paths of Kubernetes manifests, relative to the cluster file. Set only in a cluster file: the
+    /// CLI sends the contents separately, because the spec is stored unencrypted.
     #[serde(skip_serializing)]
     pub manifests: Option<Vec<String>>,
 }
 
-/// What Kubernetes itself has to know of a cluster.
+/// Cluster-wide Kubernetes settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct Kubernetes {
-    /// Such as `v1.36.2`.
+    /// The desired Kubernetes version, such as `v1.36.2`.
     #[serde(skip_serializing_if = "is_default")]
     pub version: String,
-    /// `HOST:PORT` of the control plane, which must not change with a single machine.
+    /// The control plane endpoint as `HOST:PORT`. It must not depend on a single machine.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// Addresses of pods, one network or one of each family. Empty: kubeadm is given none. The
-    /// server writes its default in here when it creates a cluster.
+    /// The Pod CIDR, or one per IP family. If empty, none is passed to kubeadm. The server fills in
+    /// its default when it creates a cluster.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_subnet: String,
-    /// Addresses of services, one network or one of each family; empty for kubeadm's default.
+    /// The Service CIDR, or one per IP family. Empty selects kubeadm's default.
     #[serde(skip_serializing_if = "is_default")]
     pub service_subnet: String,
-    /// Empty for kubeadm's default.
+    /// The cluster's DNS domain. Empty selects kubeadm's default.
     #[serde(skip_serializing_if = "is_default")]
     pub dns_domain: String,
-    /// Who approves the certificate requests of joining nodes.
+    /// The approval mode for the CSRs of joining nodes.
     #[serde(skip_serializing_if = "is_default")]
     pub csr_approval: Option<CsrApproval>,
-    /// Who may read `kube-public/cluster-info`.
+    /// The access policy for `kube-public/cluster-info`.
     #[serde(skip_serializing_if = "is_default")]
     pub cluster_info: Option<ClusterInfo>,
 }
 
-/// Nodes of one role with common settings.
+/// A group of nodes with the same role and settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Pool {
-    /// DNS-1123 label, unique in its cluster.
+    /// The pool name, a DNS-1123 label that is unique in the cluster.
     pub name: String,
-    /// What its nodes are.
+    /// The role of the pool's nodes.
     pub role: Role,
-    /// How many are meant to be; shown, not enforced.
+    /// The desired number of nodes. It is displayed but not enforced.
     #[serde(default, skip_serializing_if = "is_default")]
     pub count: u32,
-    /// How machines get in.
+    /// The pool's admission mode, which overrides the cluster's default.
     #[serde(default, skip_serializing_if = "is_default")]
     pub admission: Option<Admission>,
-    /// Which machines it is for.
+    /// The selector for machines that belong in this pool.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
-    /// Labels of its Nodes. The kubelet sets those that it may; the leader sets the
-    /// others, and what changes later.
+    /// The labels of the pool's Nodes. The kubelet sets the labels that it is allowed to set. The
+    /// leader sets the rest and applies later changes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
-    /// Taints of its Nodes, `key=value:Effect`; on control planes besides kubeadm's
-    /// own.
+    /// The taints of the pool's Nodes, as `key=value:Effect`. Control plane nodes also keep
+    /// kubeadm's taint.
     #[serde(default, skip_serializing_if = "is_default")]
     pub taints: Vec<String>,
-    /// Who gives its Nodes their `providerID`.
+    /// The source of each Node's `providerID`.
     #[serde(rename = "providerID", default, skip_serializing_if = "is_default")]
     pub provider_id: Option<ProviderId>,
-    /// The pattern for the names of its other nodes, see [`naming`]; empty: made from pool and id.
+    /// The name pattern for nodes not listed in `nodes`; see [`naming`]. If empty, names are
+    /// generated from the pool name and node ID.
     #[serde(default, skip_serializing_if = "is_default")]
     pub names: String,
-    /// Nodes known by name.
+    /// The nodes that are declared by name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nodes: Vec<NamedNode>,
-    /// Its workers without disk and TPM keep a lasting key in their firmware's variables, where
-    /// root can copy it.
+    /// Whether workers with neither a disk nor a TPM store a device key in firmware variables,
+    /// where root can copy it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firmware_keys: bool,
-    /// How control planes get the PKI.
+    /// The method by which control plane nodes receive the PKI.
     #[serde(default, skip_serializing_if = "is_default")]
     pub certificates: Certificates,
-    /// How its nodes find the cluster.
+    /// The method by which nodes discover the cluster.
     #[serde(default, skip_serializing_if = "is_default")]
     pub discovery: Discovery,
-    /// Must be written out beside [`Discovery::TokenUnsafe`].
+    /// Explicit opt-in to skipping CA verification. Required with [`Discovery::TokenUnsafe`].
     #[serde(rename = "unsafeSkipCAVerification", default, skip_serializing_if = "is_default")]
     pub unsafe_skip_ca_verification: bool,
-    /// How many of its workers may be down at once: a number, or a share such as `10%`.
+    /// The maximum number of workers that may be unavailable at once: a number, or a percentage
+    /// such as `10%`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub max_unavailable: Value,
-    /// Whether Muster reboots its machines by itself.
+    /// The automatic reboot policy for the pool's machines.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: words::Reboot,
 }
 
-/// A node known by name beforehand.
+/// A node that is declared by name in the cluster file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NamedNode {
-    /// Its Kubernetes node name.
+    /// The Kubernetes node name.
     pub name: NodeName,
-    /// The address it advertises and its kubelet registers with, or one of each family:
-    /// `192.0.2.11,2001:db8::11`. Empty: the machine's own choice.
+    /// The address that the node advertises and its kubelet registers, or one per IP family:
+    /// `192.0.2.11,2001:db8::11`. If empty, the machine chooses.
     #[serde(default, skip_serializing_if = "is_default")]
     pub address: String,
-    /// Its `providerID`, as a cloud provider names it; empty: as its pool says.
+    /// The `providerID` in the cloud provider's format. If empty, the pool's setting applies.
     #[serde(rename = "providerID", default, skip_serializing_if = "is_default")]
     pub provider_id: String,
-    /// Which machine it must be, if that is known.
+    /// The selector that the machine must match. Empty if the hardware is not known in advance.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
 }
 
-/// An operator's own fields for kubeadm's files, merged into what Muster renders. Each is an
-/// object, or null.
+/// User-supplied fields that are merged into the generated kubeadm configuration. Each is a JSON
+/// object or null.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KubeadmFields {
@@ -208,19 +214,19 @@ pub struct KubeadmFields {
 }
 
 impl KubeadmFields {
-    /// Whether etcd runs outside of the cluster.
+    /// Returns whether the cluster uses external etcd.
     #[must_use]
     pub fn has_external_etcd(&self) -> bool {
         !self.cluster["etcd"]["external"].is_null()
     }
 
-    /// What is said of one of kubeadm's own feature gates; `None`: its default counts.
+    /// Returns the configured value of a kubeadm feature gate, or `None` if the default applies.
     #[must_use]
     pub fn feature_gate(&self, name: &str) -> Option<bool> {
         self.cluster["featureGates"][name].as_bool()
     }
 
-    /// Each tree by its name in the cluster file.
+    /// Returns each configuration section with its key in the cluster file.
     #[must_use]
     pub fn trees(&self) -> [(&'static str, &Value); 5] {
         let Self { init, cluster, join, kubelet, proxy } = self;
@@ -256,49 +262,49 @@ impl ClusterSpec {
         }
     }
 
-    /// Who approves the certificate requests of joining nodes.
+    /// Returns the effective CSR approval mode.
     #[must_use]
     pub fn csr_approval(&self) -> CsrApproval {
         self.kubernetes.csr_approval.unwrap_or_default()
     }
 
-    /// Whether only who has credentials may read `kube-public/cluster-info`. Discovery by token
-    /// can't work then.
+    /// Returns whether reading `kube-public/cluster-info` requires credentials, which disables
+    /// token discovery.
     #[must_use]
     pub fn has_closed_cluster_info(&self) -> bool {
         self.kubernetes.cluster_info == Some(ClusterInfo::Closed)
     }
 
-    /// Whether its etcd runs elsewhere, and no control plane has a member of it.
+    /// Returns whether the cluster uses external etcd instead of stacked members.
     #[must_use]
     pub fn has_external_etcd(&self) -> bool {
         self.kubeadm.has_external_etcd()
     }
 
-    /// How machines get into one of its pools.
+    /// Returns the effective admission mode of `pool`.
     #[must_use]
     pub fn admission(&self, pool: &Pool) -> Admission {
         pool.admission.or(self.admission).unwrap_or_default()
     }
 
-    /// The pool of that name.
+    /// Returns the pool with the given name.
     #[must_use]
     pub fn pool(&self, name: &str) -> Option<&Pool> {
         self.pools.iter().find(|pool| pool.name == name)
     }
 
-    /// The named node and its pool.
+    /// Returns the declared node with the given name, and its pool.
     #[must_use]
     pub fn named_node(&self, name: &NodeName) -> Option<(&Pool, &NamedNode)> {
         self.named_nodes().find(|(_, node)| node.name == *name)
     }
 
-    /// All nodes known by name, each with its pool.
+    /// Returns all declared nodes, each with its pool.
     pub fn named_nodes(&self) -> impl Iterator<Item = (&Pool, &NamedNode)> {
         self.pools.iter().flat_map(|pool| pool.nodes.iter().map(move |node| (pool, node)))
     }
 
-    /// Host part of the endpoint, without brackets of an IPv6 address.
+    /// Returns the host part of the endpoint, without the brackets of an IPv6 address.
     #[must_use]
     pub fn endpoint_host(&self) -> &str {
         let endpoint = &self.kubernetes.endpoint;
@@ -308,13 +314,13 @@ impl ClusterSpec {
 }
 
 impl Pool {
-    /// The default pools of a cluster: one for each role, named after it.
+    /// Returns the default pools: one per role, named after the role.
     #[must_use]
     pub fn of_each_role() -> Vec<Self> {
         Role::ALL.iter().map(|role| Self::new(role.word(), *role)).collect()
     }
 
-    /// A pool with defaults for everything but name and role.
+    /// Creates a pool with default settings.
     #[must_use]
     pub fn new(name: &str, role: Role) -> Self {
         Self {
@@ -339,18 +345,19 @@ impl Pool {
 }
 
 impl NamedNode {
-    /// A node of which only the name is known.
+    /// Creates a node entry with only a name.
     #[must_use]
     pub fn new(name: NodeName) -> Self {
         Self { name, address: String::new(), provider_id: String::new(), selector: Selector::default() }
     }
 
-    /// Its addresses in the order written; none if the operator left them to the machine.
+    /// Returns the configured addresses in order. Yields nothing if the machine chooses its own
+    /// address.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
         self.address.split(',').filter_map(|address| address.parse().ok())
     }
 
-    /// Whether `text` is one of its addresses, however it is written.
+    /// Returns whether `text` parses to one of the node's addresses.
     #[must_use]
     pub fn has_address(&self, text: &str) -> bool {
         text.parse().is_ok_and(|address: IpAddr| self.addresses().any(|own| own == address))

@@ -1,24 +1,25 @@
-//! Mistakes in a list of named nodes that would lose a machine without a word: two entries for one
-//! machine, and an entry that has one of its machine's marks wrong.
+//! Detects inventory mistakes that would silently leave a machine unmatched: two entries for one
+//! machine, or an entry with one wrong hardware identifier.
 
 use crate::{ClusterSpec, Facts, NamedNode, Selector};
 
-/// A machine that has marks of more entries than this has a mark that its maker gave to many.
+/// The maximum number of near matches. With more, the shared identifier is assumed to be
+/// non-unique.
 const NEAR_MAX: usize = 2;
 
-/// An entry that a machine almost fits.
+/// An inventory entry that a machine partially matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NearMatch<'a> {
     /// The name of the entry's pool.
     pub pool: &'a str,
-    /// The entry.
+    /// The inventory entry.
     pub node: &'a NamedNode,
-    /// The parts of the entry that the machine does not have, as `KEY=VALUE`.
+    /// The selector terms that the machine does not match, as `KEY=VALUE`.
     pub missing: Vec<String>,
 }
 
 impl NearMatch<'_> {
-    /// What differs, as a sentence of the operator's own values.
+    /// Describes the mismatch, using only values from the cluster file.
     #[must_use]
     pub fn sentence(&self) -> String {
         format!("it has a mark that is listed for {}, but not {}", self.node.name, self.missing.join(", "))
@@ -34,8 +35,8 @@ fn share_mac(one: &[String], other: &[String]) -> bool {
 }
 
 impl Selector {
-    /// Whether both stand for one machine: they have a MAC address in common, or they have another
-    /// mark in common and nothing tells them apart.
+    /// Returns whether both selectors identify the same machine. They do if they share a MAC
+    /// address, or if they share another hardware identifier and no field distinguishes them.
     #[must_use]
     pub fn is_same_machine(&self, other: &Self) -> bool {
         let marks = [
@@ -55,7 +56,7 @@ impl Selector {
         share_mac(&self.macs, &other.macs) || (marks.iter().any(|(one, other)| same(one, other)) && !are_apart())
     }
 
-    /// Its parts that these facts do not have, as `KEY=VALUE`.
+    /// Returns the selector terms that `facts` does not match, as `KEY=VALUE`.
     fn missing_in(&self, facts: &Facts) -> Vec<String> {
         let has_mac = share_mac(&self.macs, &facts.macs);
         let fits = |term: &String| Self::of_terms(&[term]).is_ok_and(|part| facts.fit(&part));
@@ -64,7 +65,7 @@ impl Selector {
 }
 
 impl ClusterSpec {
-    /// Each named node that stands for the same machine as an earlier one, after that one.
+    /// Returns `(earlier, later)` pairs of declared nodes that identify the same machine.
     #[must_use]
     pub fn listed_twice(&self) -> Vec<(&NamedNode, &NamedNode)> {
         let all = self.named_nodes().map(|(_, node)| node);
@@ -76,8 +77,8 @@ impl ClusterSpec {
         pairs.collect()
     }
 
-    /// The entries whose UUID, serial number or MAC address a machine has. Empty if it fits one of
-    /// them.
+    /// Returns the entries that share a UUID, serial number or MAC address with a machine. Returns
+    /// none if the machine fully matches one of them.
     #[must_use]
     pub fn near_matches(&self, facts: &Facts) -> Vec<NearMatch<'_>> {
         let has_mark = |it: &Selector| {
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn two_entries_are_one_machine_unless_something_tells_them_apart() {
+    fn selectors_identify_same_machine_unless_fields_conflict() {
         for (one, other, is_same) in [
             ("mac=m1 serial=a", "mac=m1 serial=b", true),
             ("serial=a", "serial=A mac=m1", true),
@@ -117,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_with_the_card_of_another_is_near_to_both_entries() {
+    fn swapped_nic_yields_near_match_with_both_entries() {
         let entry = |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::made(name, "")) };
         let nodes = vec![entry("a", "serial=a mac=m1"), entry("b", "serial=b mac=m2 mac=m3")];
         let spec =

@@ -1,7 +1,6 @@
-//! What a cluster file says about maintenance: in which hours, and how many machines at once.
-//! docs/maintenance.md has the rules.
+//! Maintenance windows and `maxUnavailable` budgets from the cluster file. See docs/maintenance.md.
 //!
-//! Absent on purpose: time zones by name. Servers may have different zone data.
+//! Named time zones are not supported, because servers may have different time zone data.
 
 use serde_json::Value;
 
@@ -9,21 +8,22 @@ use crate::{ClusterSpec, Pool, Role, check::Faults};
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const DAY_MINUTES: i64 = 24 * 60;
-/// The share of a pool that may be down if it does not say, in percent.
+/// The default `maxUnavailable` of a pool, in percent.
 const DEFAULT_PERCENT: u64 = 10;
-/// Entries of `maintenance:`; four for each day.
+/// The maximum number of `maintenance:` entries (4 per day).
 const WINDOWS_MAX: usize = 28;
 
-/// One entry of `maintenance:`, such as `Mon-Fri 22:00-04:00 +01:00`. Days and offset are optional.
+/// One `maintenance:` entry, such as `Mon-Fri 22:00-04:00 +01:00`. The days and the offset are
+/// optional.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Window {
-    /// The days on which it opens, from Monday on.
+    /// The weekdays on which the window opens, starting with Monday.
     days: [bool; 7],
-    /// Minutes after midnight.
+    /// The opening time, in minutes after midnight.
     opens: i64,
-    /// Minutes, 1 to a whole day.
+    /// The duration in minutes, from 1 to a full day.
     length: i64,
-    /// Minutes ahead of UTC.
+    /// The UTC offset in minutes.
     offset: i64,
 }
 
@@ -45,13 +45,13 @@ impl Window {
 
     fn contains(self, unix_ms: u64) -> bool {
         let since_opening = i64::try_from(unix_ms / 60_000).unwrap_or_default() + self.offset - self.opens;
-        // 1970 began on a Thursday.
+        // 1970-01-01 was a Thursday.
         let day = usize::try_from((since_opening.div_euclid(DAY_MINUTES) + 3).rem_euclid(7)).unwrap_or_default();
         self.days[day] && since_opening.rem_euclid(DAY_MINUTES) < self.length
     }
 }
 
-/// `Sat,Sun`, `Mon-Fri` or `Fri-Mon`.
+/// Parses weekdays such as `Sat,Sun`, `Mon-Fri` or `Fri-Mon`.
 fn days(text: &str) -> Option<[bool; 7]> {
     let day = |word: &str| DAYS.iter().position(|day| day.eq_ignore_ascii_case(word));
     let mut days = [false; 7];
@@ -63,14 +63,15 @@ fn days(text: &str) -> Option<[bool; 7]> {
     Some(days)
 }
 
-/// `00:00` to `24:00`.
+/// Parses a time from `00:00` to `24:00` into minutes after midnight.
 fn minutes(text: &str) -> Option<i64> {
     let (hours, minutes) = text.split_once(':')?;
     let (hours, minutes) = (hours.parse::<u8>().ok()?, minutes.parse::<u8>().ok().filter(|it| *it < 60)?);
     Some(i64::from(hours) * 60 + i64::from(minutes)).filter(|all| *all <= DAY_MINUTES)
 }
 
-/// How many of `machines` may be down; `None` if the value is neither a number nor a share.
+/// Returns how many of `machines` may be unavailable, or `None` if `value` is not a positive number
+/// or valid percentage.
 fn budget(value: &Value, machines: u64) -> Option<u64> {
     let percent = match value {
         Value::Null => DEFAULT_PERCENT,
@@ -81,7 +82,8 @@ fn budget(value: &Value, machines: u64) -> Option<u64> {
 }
 
 impl Pool {
-    /// How many of its `machines` may be down at once: at least one. A share is rounded down.
+    /// Returns how many of the pool's `machines` may be unavailable at once. Percentages are
+    /// rounded down, to a minimum of 1.
     #[must_use]
     pub fn budget(&self, machines: u32) -> u32 {
         u32::try_from(budget(&self.max_unavailable, machines.into()).unwrap_or(1)).unwrap_or(u32::MAX)
@@ -89,7 +91,8 @@ impl Pool {
 }
 
 impl ClusterSpec {
-    /// Whether that time, in milliseconds since 1970, is within the cluster's maintenance hours.
+    /// Returns whether `unix_ms` falls within a maintenance window. Always true if no windows are
+    /// configured.
     #[must_use]
     pub fn is_in_hours(&self, unix_ms: u64) -> bool {
         let mut windows = self.maintenance.iter().filter_map(|text| Window::parse(text));
@@ -123,13 +126,13 @@ mod tests {
 
     use super::*;
 
-    /// 2026-12-21 was a Monday.
+    /// Returns a Unix time in milliseconds, counting from Monday, 2026-12-21.
     fn at(day: u64, hour: u64, minute: u64) -> u64 {
         (1_797_811_200 + ((day * 24 + hour) * 60 + minute) * 60) * 1000
     }
 
     #[test]
-    fn hours_belong_to_the_day_on_which_they_begin() {
+    fn overnight_window_belongs_to_opening_day() {
         let nights = Window::parse("Mon-Fri 22:00-04:00").unwrap();
         let times = [(0, 3, 0), (0, 21, 59), (0, 22, 0), (5, 3, 59), (5, 4, 0), (5, 23, 0)];
         let inside = times.map(|(day, hour, minute)| nights.contains(at(day, hour, minute)));
@@ -139,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_hours_is_refused() {
+    fn malformed_windows_are_rejected() {
         for bad in
             ["", "Mon", "Mo 1:00-2:00", "02:00-02:00", "24:00-01:00", "1:60-3:00", "1:00-2:00 CET", "1:00-2:00 é"]
         {
@@ -148,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_is_a_number_or_a_share_and_never_nothing() {
+    fn budget_is_number_or_percentage_and_at_least_one() {
         let values = [json!(null), json!(3), json!("25%"), json!("1%"), json!(0), json!("0%"), json!("3"), json!(-1)];
         assert_eq!(values.map(|it| budget(&it, 49)), [Some(4), Some(3), Some(12), Some(1), None, None, None, None]);
     }

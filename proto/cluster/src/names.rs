@@ -1,4 +1,4 @@
-//! Names and networks that Kubernetes will have to accept.
+//! Validation of Kubernetes names, IP addresses and subnets.
 
 use std::{
     fmt,
@@ -7,9 +7,9 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
-/// Longest DNS-1123 label.
+/// The maximum length of a DNS-1123 label.
 const LABEL_MAX: usize = 63;
-/// Longest DNS-1123 subdomain.
+/// The maximum length of a DNS-1123 subdomain.
 const SUBDOMAIN_MAX: usize = 253;
 
 /// A Kubernetes node name: a DNS-1123 subdomain (RFC 1123; Kubernetes `IsDNS1123Subdomain`).
@@ -18,17 +18,17 @@ const SUBDOMAIN_MAX: usize = 253;
 pub struct NodeName(String);
 
 impl NodeName {
-    /// Parses a name.
+    /// Parses a node name.
     ///
     /// # Errors
-    /// A sentence that says what is wrong with it.
+    /// Returns a message if `text` is not a DNS-1123 subdomain.
     pub fn parse(text: &str) -> Result<Self, String> {
         check_subdomain(text)?;
         Ok(Self(text.to_owned()))
     }
 
-    /// A name for a node that no operator named: `<pool>-n<first 12 characters of its id>`. A valid
-    /// label whatever the id, since the pool's name is one.
+    /// Generates a default node name, `<pool>-n<first 12 characters of the ID>`. The result is a
+    /// valid label for any ID, because the pool name is one.
     #[must_use]
     pub fn made(pool: &str, id: &str) -> Self {
         let head: String = pool.chars().take(48).collect();
@@ -36,7 +36,7 @@ impl NodeName {
         Self(format!("{head}-n{}", tail.to_ascii_lowercase()))
     }
 
-    /// The name as text.
+    /// Returns the name as a string slice.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -68,21 +68,22 @@ impl fmt::Debug for NodeName {
     }
 }
 
-/// Checks a DNS-1123 label: 1 to 63 lower-case letters, digits and `-`, no `-` at either end.
-/// Clusters and pools are named so.
+/// Validates a DNS-1123 label: 1 to 63 lower-case letters, digits and `-`, with no `-` at either
+/// end. Used for cluster and pool names.
 ///
 /// # Errors
-/// A sentence that says what is wrong with it.
+/// Returns a message that names the violated rule.
 pub fn check_label(name: &str) -> Result<(), String> {
     let fault = if name.contains('.') { Some("it has a dot".to_owned()) } else { fault_of(name) };
     let form = format!("lower-case letters, digits and '-', at most {LABEL_MAX}");
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 label: {why} ({form})")))
 }
 
-/// Checks a DNS-1123 subdomain: labels joined by dots, at most 253 characters. Nodes are named so.
+/// Validates a DNS-1123 subdomain: labels joined by dots, at most 253 characters. Used for node
+/// names.
 ///
 /// # Errors
-/// A sentence that says what is wrong with it.
+/// Returns a message that names the violated rule.
 pub fn check_subdomain(name: &str) -> Result<(), String> {
     let is_long = name.len() > SUBDOMAIN_MAX;
     let fault = if is_long { Some("it is too long".to_owned()) } else { name.split('.').find_map(fault_of) };
@@ -90,10 +91,10 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 subdomain: {why} ({form})")))
 }
 
-/// Checks an operator's name: a DNS-1123 subdomain that fits into a certificate's common name.
+/// Validates a user name: a DNS-1123 subdomain that fits into a certificate's common name.
 ///
 /// # Errors
-/// A sentence that says what is wrong with it.
+/// Returns a message that names the violated rule.
 pub fn check_operator_name(name: &str) -> Result<(), String> {
     if name.len() > LABEL_MAX {
         return Err(format!("{name:?} is longer than {LABEL_MAX} characters"));
@@ -101,8 +102,8 @@ pub fn check_operator_name(name: &str) -> Result<(), String> {
     check_subdomain(name)
 }
 
-/// Whether it is `HOST:PORT`: a DNS-1123 subdomain, an IPv4 address or an IPv6 address in brackets,
-/// and a port that can be dialled.
+/// Returns whether `text` is a valid `HOST:PORT`. The host must be a DNS-1123 subdomain, an IPv4
+/// address or a bracketed IPv6 address, and the port must be nonzero.
 #[must_use]
 pub fn is_host_and_port(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
@@ -113,7 +114,7 @@ pub fn is_host_and_port(text: &str) -> bool {
     is_host && !port.starts_with(['+', '0']) && port.parse::<u16>().is_ok()
 }
 
-/// What is wrong with one label.
+/// Returns the reason why `label` is invalid, if any.
 fn fault_of(label: &str) -> Option<String> {
     if label.is_empty() {
         return Some("a part is empty".to_owned());
@@ -128,10 +129,10 @@ fn fault_of(label: &str) -> Option<String> {
     (label.starts_with('-') || label.ends_with('-')).then(|| "a part starts or ends with '-'".to_owned())
 }
 
-/// Checks one IP address, or one of each family for dual-stack: `192.0.2.11,2001:db8::11`.
+/// Validates one IP address, or one per family for dual-stack: `192.0.2.11,2001:db8::11`.
 ///
 /// # Errors
-/// A sentence that says how to write it.
+/// Returns a message if an address is malformed or a family is repeated.
 pub fn check_addresses(text: &str) -> Result<(), String> {
     let families: Option<Vec<bool>> = text.split(',').map(|one| Some(one.parse::<IpAddr>().ok()?.is_ipv6())).collect();
     match families.as_deref() {
@@ -144,10 +145,10 @@ pub fn check_addresses(text: &str) -> Result<(), String> {
     }
 }
 
-/// Checks one network, or one of each family for dual-stack: `10.244.0.0/16,fd00::/48`.
+/// Validates one CIDR, or one per family for dual-stack: `10.244.0.0/16,fd00::/48`.
 ///
 /// # Errors
-/// A sentence that says how to write it.
+/// Returns a message if a CIDR is malformed or a family is repeated.
 pub fn check_subnets(text: &str) -> Result<(), String> {
     let families: Option<Vec<bool>> = text.split(',').map(is_ipv6_network).collect();
     match families.as_deref() {
@@ -158,7 +159,7 @@ pub fn check_subnets(text: &str) -> Result<(), String> {
     }
 }
 
-/// Whether `ADDRESS/BITS` is of the IPv6 family; `None` if it is no network.
+/// Returns whether `ADDRESS/BITS` is an IPv6 CIDR, or `None` if it is not a valid CIDR.
 fn is_ipv6_network(text: &str) -> Option<bool> {
     let (address, bits) = text.split_once('/')?;
     let address: IpAddr = address.parse().ok()?;
@@ -172,14 +173,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_that_kubernetes_accepts_pass() {
+    fn valid_labels_are_accepted() {
         for name in ["a", "prod", "prod-1", "1a", &"a".repeat(63)] {
             assert_eq!(check_label(name), Ok(()), "{name}");
         }
     }
 
     #[test]
-    fn a_bad_label_is_refused_with_its_fault() {
+    fn invalid_label_is_rejected_with_reason() {
         let cases = [
             ("", "is empty"),
             ("Prod", "upper-case"),
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_has_one_address_or_one_of_each_family() {
+    fn node_has_at_most_one_address_per_family() {
         for good in ["192.0.2.11", "2001:db8::11", "192.0.2.11,2001:db8::11", "2001:db8::11,192.0.2.11"] {
             assert_eq!(check_addresses(good), Ok(()), "{good}");
         }
@@ -231,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_are_one_or_one_of_each_family() {
+    fn at_most_one_subnet_per_family_is_accepted() {
         for text in ["10.244.0.0/16", "fd00::/48", "10.244.0.0/16,fd00::/48"] {
             assert_eq!(check_subnets(text), Ok(()), "{text}");
         }

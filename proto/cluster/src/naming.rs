@@ -1,31 +1,32 @@
-//! The `names:` of a pool: a pattern that makes a node's name from what its machine claims.
+//! A pool's `names:` pattern, which derives node names from machine facts.
 //!
-//! A pattern is text with placeholders, such as `r{rack}-{serial}`. A placeholder may say which
-//! values it takes: `{hostname:worker-*}`. The bare words `hostname`, `serial` and `asset` stand
-//! for their placeholders. Whether the name is free is not decided here.
+//! A pattern is text with placeholders, such as `r{rack}-{serial}`. A placeholder may restrict its
+//! values, as in `{hostname:worker-*}`. The bare words `hostname`, `serial` and `asset` are
+//! shorthand for their placeholders. This module does not check whether a name is already in use.
 
 use std::net::IpAddr;
 
 use crate::{ClusterSpec, Facts, NodeName, names::check_subdomain};
 
-/// The pattern that names a node as its machine names itself.
+/// The pattern that names a node after the machine's host name.
 pub const HOSTNAME: &str = "hostname";
 
-/// The longest pattern, in bytes.
+/// The maximum pattern length in bytes.
 const PATTERN_MAX: usize = 253;
-/// The longest name, in bytes. The kubelet puts it into the label `kubernetes.io/hostname`.
+/// The maximum name length in bytes. The kubelet uses the name as the value of the
+/// `kubernetes.io/hostname` label.
 const NAME_MAX: usize = 63;
-/// Host names that a machine has while nobody has given it one.
+/// Default host names, which indicate that no name was configured.
 const UNNAMED: [&str; 3] = ["localhost", "localhost6", "(none)"];
 
-/// A pattern that has been read.
+/// A parsed node name pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamePattern<'a>(Vec<Part<'a>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part<'a> {
     Text(&'a str),
-    /// A claim, and the text that it must begin and end with.
+    /// A placeholder for a fact, with the prefix and suffix that the value must have.
     Claim(Source<'a>, (&'a str, &'a str)),
 }
 
@@ -38,10 +39,11 @@ enum Source<'a> {
 }
 
 impl<'a> NamePattern<'a> {
-    /// Reads a pattern.
+    /// Parses a pattern.
     ///
     /// # Errors
-    /// A sentence that says how to write it.
+    /// Returns a message if the pattern is malformed, has no placeholder or cannot produce a valid
+    /// name.
     pub fn parse(text: &'a str) -> Result<Self, String> {
         if text.len() > PATTERN_MAX {
             return Err(format!("is longer than {PATTERN_MAX} bytes"));
@@ -67,11 +69,13 @@ impl<'a> NamePattern<'a> {
         Ok(Self(parts))
     }
 
-    /// The name for a machine: in lower case, and of a host name only the part before the first
-    /// dot. No other character is changed, so that two claims do not become one name by accident.
+    /// Returns the node name for a machine. Values are converted to lower case, and a host name is
+    /// cut at its first dot. No other characters are changed, so that different values do not
+    /// accidentally collide.
     ///
     /// # Errors
-    /// Why there is none, as a sentence. It has no text of the machine in it.
+    /// Returns the reason why no valid name can be derived. The message contains no text from the
+    /// machine.
     pub fn name(&self, facts: &Facts) -> Result<NodeName, String> {
         let parts = self.0.iter().map(|part| match part {
             Part::Text(text) => Ok((*text).to_owned()),
@@ -91,7 +95,7 @@ fn checked(name: &str) -> Result<NodeName, String> {
     NodeName::parse(name)
 }
 
-/// Reads what stands between the braces.
+/// Parses the text between a placeholder's braces.
 fn placeholder(inside: &str) -> Result<Part<'_>, String> {
     let (key, form) = inside.split_once(':').unwrap_or((inside, "*"));
     let source = match (key, key.strip_prefix("label.")) {
@@ -127,14 +131,16 @@ impl Source<'_> {
     }
 }
 
-/// A host name without its domain. Empty for an address, which some DHCP clients take as the name.
+/// Returns a host name without its domain. Returns an empty string for an IP address, which some
+/// DHCP clients use as the host name.
 fn host_label(host: &str) -> &str {
     if host.parse::<IpAddr>().is_ok() { "" } else { host.split('.').next().unwrap_or_default() }
 }
 
 impl ClusterSpec {
-    /// Whether clients reach the API server by this name. A kubelet gets a serving certificate for
-    /// its node's name from the same authority, so such a node could pose as the API server.
+    /// Returns whether clients use `name` to reach the API server. The same CA issues kubelet
+    /// serving certificates for node names, so a node with this name could impersonate the API
+    /// server.
     #[must_use]
     pub fn is_name_of_api(&self, name: &NodeName) -> bool {
         let more = self.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
@@ -144,11 +150,11 @@ impl ClusterSpec {
             || all.any(|host| host.eq_ignore_ascii_case(name) || host_label(host).eq_ignore_ascii_case(name))
     }
 
-    /// Checks that a node of this role may have this name. A control plane has the API server's key
-    /// anyway, so only workers are restricted.
+    /// Checks that a node with this role may use `name`. Only workers are restricted, because
+    /// control plane nodes already have the API server's key.
     ///
     /// # Errors
-    /// A sentence, if a worker would get a name of the API server.
+    /// Returns a message if a worker would get one of the API server's names.
     pub fn check_name_for(&self, role: crate::Role, name: &NodeName) -> Result<(), String> {
         if role == crate::Role::ControlPlane || !self.is_name_of_api(name) {
             return Ok(());
@@ -168,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_makes_a_name_of_host_name_serial_and_labels() {
+    fn pattern_expands_hostname_serial_and_labels() {
         for (pattern, hostname, made) in [
             ("hostname", "a1", "a1"),
             ("hostname", "W5.dc1.example.com", "w5"),
@@ -181,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_that_is_no_name_gets_a_reason_without_its_text() {
+    fn naming_error_omits_untrusted_value() {
         let long = "x".repeat(64);
         for (pattern, hostname, why) in [
             ("hostname", "", "no host name"),
@@ -201,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_that_cannot_work_is_refused() {
+    fn invalid_patterns_are_rejected() {
         for (pattern, why) in [
             ("worker", "the same for all"),
             ("{host}", "none of hostname"),

@@ -1,5 +1,5 @@
-//! The versions of an upgrade: how they compare, which etcd each needs, and whether the files that
-//! an operator names for one can be right.
+//! Target versions of an upgrade: version comparison, etcd compatibility and validation of
+//! user-supplied files.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,38 +8,40 @@ use crate::{
     upgrade::{NamedFile, Survey},
 };
 
-/// The image of the step before etcd 3.6. Before 3.5.26, members that were removed can come back
-/// with that upgrade (etcd.io/blog/2025/zombie_members_upgrade).
+/// The etcd image tag of the intermediate upgrade before etcd 3.6. When upgrading from a version
+/// before 3.5.26, removed members can reappear (etcd.io/blog/2025/zombie_members_upgrade).
 pub const ETCD_STEP_TAG: &str = "3.5.26-0";
-/// The first minor version of Kubernetes whose kubeadm brings etcd 3.6.
+/// The first Kubernetes minor version whose kubeadm installs etcd 3.6.
 const NEEDS_THE_STEP_FROM: u32 = 34;
-/// Files of one version, and bytes of a URL: each machine's job has a copy.
+/// Limits on the number of files per version and on the URL length in bytes. Every machine's job
+/// contains a copy of the list.
 const FILES_MAX: usize = 24;
 const URL_MAX: usize = 512;
 
-/// One version of an upgrade.
+/// One target version of an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Release {
-    /// Such as `v1.34.3`.
+    /// The Kubernetes version, such as `v1.34.3`.
     pub version: String,
-    /// Empty: each machine's own packages and its registry.
+    /// The binaries and image archives to install. If empty, each machine uses its own packages and
+    /// registry.
     pub files: Vec<NamedFile>,
 }
 
-/// What counts of a version when two are compared. A vendor's suffix does not.
+/// The parts of a version that determine its ordering. Vendor suffixes are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Numbers {
-    /// 1 of `v1.34.3`.
+    /// The major version: 1 in `v1.34.3`.
     pub major: u32,
-    /// 34 of `v1.34.3`.
+    /// The minor version: 34 in `v1.34.3`.
     pub minor: u32,
     patch: u32,
     is_final: bool,
 }
 
 impl Numbers {
-    /// Reads `v1.34.3`, `v1.34.3-eks-2` or `3.5.26`.
+    /// Parses a version such as `v1.34.3`, `v1.34.3-eks-2` or `3.5.26`.
     #[must_use]
     pub fn of(text: &str) -> Option<Self> {
         let text = text.strip_prefix('v').unwrap_or(text);
@@ -50,27 +52,28 @@ impl Numbers {
     }
 }
 
-/// The 34 of `v1.34.3`; `None` if the text is no version.
+/// Returns the minor version (34 for `v1.34.3`), or `None` if `version` is malformed.
 #[must_use]
 pub fn minor(version: &str) -> Option<u32> {
     Numbers::of(version).map(|numbers| numbers.minor)
 }
 
-/// Whether etcd can go to a version of Kubernetes.
+/// The readiness of etcd for an upgrade to a given Kubernetes version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EtcdVerdict {
-    /// All members answer, vote, and are new enough.
+    /// All members respond, are voters and are recent enough.
     Fit,
-    /// These members need [`ETCD_STEP_TAG`] first.
+    /// The listed members must first be upgraded to [`ETCD_STEP_TAG`].
     Old(Vec<String>),
-    /// A member is more than one step away, in a sentence.
+    /// A member is too old for the single intermediate upgrade. Contains a message.
     TooOld(String),
-    /// No member may be stopped now, in a sentence.
+    /// etcd is unhealthy, so no member may be stopped. Contains a message.
     Unwell(String),
 }
 
 impl Survey {
-    /// Why no member of a stacked etcd may be stopped now; `None` if all answer and vote.
+    /// Returns the reason why no stacked etcd member may be stopped now, or `None` if all members
+    /// respond and are voters.
     #[must_use]
     pub fn etcd_problem(&self) -> Option<String> {
         if self.etcd.is_empty() {
@@ -81,7 +84,7 @@ impl Survey {
         Some(format!("member {:?} of etcd {why}", claim::word(&unwell.name)))
     }
 
-    /// Whether a stacked etcd can go to that version of Kubernetes.
+    /// Checks whether stacked etcd is ready for an upgrade to Kubernetes `version`.
     #[must_use]
     pub fn etcd_verdict(&self, version: &str) -> EtcdVerdict {
         let needs_step = minor(version) >= Some(NEEDS_THE_STEP_FROM);
@@ -106,7 +109,7 @@ impl Survey {
 }
 
 impl Release {
-    /// All that is wrong with it, in sentences.
+    /// Returns a message for each validation error.
     #[must_use]
     pub fn faults(&self) -> Vec<String> {
         let version = claim::word(&self.version);
@@ -157,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn etcd_needs_its_step_only_before_1_34_and_only_from_3_5() {
+    fn intermediate_etcd_upgrade_is_required_from_1_34() {
         assert_eq!(verdict(&["3.5.9", "3.5.26", "3.6.5"], "v1.34.3"), EtcdVerdict::Old(vec!["cp0".into()]));
         assert_eq!(verdict(&["3.5.9", "3.4.16"], "v1.33.4"), EtcdVerdict::Fit);
         assert!(matches!(verdict(&["", "3.4.16"], "v1.34.3"), EtcdVerdict::TooOld(why) if why.contains("cp1")));
@@ -166,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_needs_a_known_name_a_place_without_a_password_and_a_digest() {
+    fn file_name_url_and_digest_are_validated() {
         let faults = |name: &str, url: &str, digits: usize| {
             let file =
                 NamedFile { name: name.into(), url: url.into(), sha256: "a".repeat(digits), ..Default::default() };
@@ -179,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_has_no_leading_zero() {
+    fn version_with_leading_zero_is_rejected() {
         let faults = |version: &str| Release { version: version.into(), files: Vec::new() }.faults().len();
         assert_eq!(["v1.37.0", "v1.37.0-rc.1", "v1.37.00", "v1.07.0"].map(faults), [0, 0, 1, 1]);
     }

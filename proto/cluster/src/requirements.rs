@@ -1,6 +1,6 @@
-//! What a cluster requires of a machine that is to join it. A server sends this with the machine's
-//! instruction, so that the preflight checks run with the settings that kubeadm will get. Nothing
-//! in it is secret, and it is not stored in the state.
+//! A cluster's requirements for a joining machine. The server sends them with the machine's
+//! instruction, so that preflight checks use the same settings as kubeadm. They contain no secrets
+//! and are not stored in the replicated state.
 
 use std::collections::BTreeMap;
 
@@ -8,98 +8,99 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Role, is_default};
 
-/// The [`Finding::check`](crate::facts::Finding::check) of a report that was made before the agent
-/// had its [`Requirements`]. A server does not judge such a report.
+/// The [`Finding::check`](crate::facts::Finding::check) of a report created before the agent
+/// received its [`Requirements`]. The server does not evaluate such a report.
 pub const NOT_CHECKED: &str = "NotChecked";
 
-/// The settings that the preflight checks depend on. An empty field is not known, or not required.
+/// The inputs of the preflight checks. An empty field is unknown or not required.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
 pub struct Requirements {
-    /// What the machine is to become; `None` on a machine that no cluster has admitted.
+    /// The machine's intended role, or `None` if no cluster has admitted it.
     pub role: Option<Role>,
-    /// The cluster's version, such as `v1.36.2`.
+    /// The cluster's Kubernetes version, such as `v1.36.2`.
     pub kubernetes_version: String,
-    /// One network, or two with a comma between.
+    /// The Service CIDR, or 2 separated by a comma.
     pub service_subnet: String,
-    /// The address that its API server will advertise.
+    /// The address that the machine's API server will advertise.
     #[serde(skip_serializing_if = "is_default")]
     pub api_address: String,
-    /// The port of its API server.
+    /// The port of the machine's API server.
     #[serde(skip_serializing_if = "is_default")]
     pub api_port: u16,
-    /// The folder for the data of its etcd; empty if it will run none.
+    /// The etcd data directory. Empty if the machine will not run etcd.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_dir: String,
-    /// The path of the container runtime's socket, if the cluster file names one.
+    /// The path of the container runtime socket, if the cluster file sets one.
     #[serde(skip_serializing_if = "is_default")]
     pub cri_socket: String,
-    /// `ignorePreflightErrors` of the cluster file.
+    /// The cluster file's `ignorePreflightErrors`.
     #[serde(skip_serializing_if = "is_default")]
     pub ignored: Vec<String>,
-    /// The kubelet's flags that say which node it is, by name without dashes.
+    /// The kubelet flags that identify the node, keyed by name without leading dashes.
     pub kubelet_flags: BTreeMap<String, String>,
-    /// The kubelet will not start while swap is on.
+    /// Whether the kubelet will refuse to start while swap is enabled.
     #[serde(skip_serializing_if = "is_default")]
     pub refuses_swap: bool,
-    /// The kubelet will use systemd as its cgroup driver.
+    /// Whether the kubelet will use the systemd cgroup driver.
     #[serde(skip_serializing_if = "is_default")]
     pub systemd_cgroups: bool,
-    /// `kubeadm join` will accept this worker without IP forwarding.
+    /// Whether `kubeadm join` will accept this worker without IP forwarding.
     #[serde(skip_serializing_if = "is_default")]
     pub forwarding_is_optional: bool,
-    /// Files and folders that the cluster file names, and that the machine must bring.
+    /// Files and directories referenced by the cluster file that must exist on the machine.
     #[serde(skip_serializing_if = "is_default")]
     pub paths: Vec<String>,
-    /// The folder for volume plugins, which the controller manager's Pod will create.
+    /// The volume plugin directory, which the controller manager's Pod will create.
     #[serde(skip_serializing_if = "is_default")]
     pub volume_plugin_dir: String,
-    /// The kubelet will use `cgroupfs` as its cgroup driver.
+    /// Whether the kubelet will use the `cgroupfs` cgroup driver.
     #[serde(skip_serializing_if = "is_default")]
     pub cgroupfs: bool,
-    /// `HOST:PORT` of the cluster's API.
+    /// The control plane endpoint as `HOST:PORT`.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// What can be expected of the endpoint now.
+    /// The cluster's bootstrap stage, which determines how the endpoint is checked.
     #[serde(skip_serializing_if = "is_default")]
     pub stage: Stage,
-    /// One network, or two with a comma between.
+    /// The Pod CIDR, or 2 separated by a comma.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_subnet: String,
-    /// `HOST:PORT` of each port of etcd on other machines that this one must reach.
+    /// The `HOST:PORT` of each etcd listener on other machines that this machine must reach.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd: Vec<String>,
-    /// Where the images of Kubernetes come from; empty if kubeadm is not to pull any.
+    /// The repository of the Kubernetes images. Empty if kubeadm should not pull images.
     #[serde(skip_serializing_if = "is_default")]
     pub image_repository: String,
-    /// The file with the name servers for Pods, if the cluster names one.
+    /// The resolver configuration file for Pods, if the cluster sets one.
     #[serde(skip_serializing_if = "is_default")]
     pub resolv_conf: String,
 }
 
-/// When a machine comes to its cluster.
+/// The bootstrap stage of the cluster at the time a machine joins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {
-    /// It may become the first control plane, so the endpoint must lead to it.
+    /// The machine may become the first control plane node, so the endpoint must route to it.
     First,
-    /// The cluster runs, so the endpoint must answer.
+    /// The cluster is running, so the endpoint must respond.
     Later,
-    /// It waits for another machine to become the first control plane.
+    /// The machine is waiting for another machine to become the first control plane node.
     #[default]
     #[serde(other)]
     Waiting,
 }
 
 impl Requirements {
-    /// Whether the cluster file makes a warning of this check. As in kubeadm, case does not matter.
+    /// Returns whether the cluster file downgrades `check` to a warning. Matching is
+    /// case-insensitive, as in kubeadm.
     #[must_use]
     pub fn ignores(&self, check: &str) -> bool {
         self.ignored.iter().any(|name| name.eq_ignore_ascii_case(check) || name.eq_ignore_ascii_case("all"))
     }
 
-    /// Whether the machine is to become a control plane.
+    /// Returns whether the machine will be a control plane node.
     #[must_use]
     pub fn is_control_plane(&self) -> bool {
         self.role == Some(Role::ControlPlane)

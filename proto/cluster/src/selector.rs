@@ -7,28 +7,29 @@ use serde_json::Value;
 
 use crate::{check::Faults, is_default};
 
-/// Octets of a link-layer address: Ethernet, EUI-64, InfiniBand.
+/// Valid link-layer address lengths in octets: Ethernet, EUI-64 and InfiniBand.
 const MAC_OCTETS: [usize; 3] = [6, 8, 20];
 /// Maximum number of MAC addresses, or of labels, in one selector.
 const LIST_MAX: usize = 64;
-/// Longest text in it, in bytes.
+/// The maximum length of a selector value, in bytes.
 const TEXT_MAX: usize = 2048;
-/// Keys of its parts, in matchbox's words where it has them.
+/// The valid selector keys. They follow Matchbox where it has an equivalent.
 const KEYS: &str = "uuid, mac, hostname, serial, asset, product, manufacturer, board-serial, label.NAME";
 
-/// What an operator wrote to pick machines. All given parts must match; an empty selector matches
-/// nothing by itself (a pool without one takes only machines that are approved into it or carry its
-/// token). The keys are matchbox's where it has them.
+/// Selects machines by their facts. All fields that are set must match. An empty selector does not
+/// assign machines by itself: such a pool takes only machines that are approved into it or present
+/// its token. The keys follow Matchbox where it has an equivalent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Selector {
     /// SMBIOS UUID.
     #[serde(skip_serializing_if = "is_default")]
     pub uuid: String,
-    /// Product serial.
+    /// Product serial number.
     #[serde(skip_serializing_if = "is_default")]
     pub serial: String,
-    /// Any of these MACs; a cluster file may have one without a list.
+    /// MAC addresses, of which any one must match. The cluster file may give a single string
+    /// instead of a list.
     #[serde(rename = "mac", skip_serializing_if = "is_default", deserialize_with = "one_or_several")]
     pub macs: Vec<String>,
     /// Host name.
@@ -43,10 +44,10 @@ pub struct Selector {
     /// Manufacturer.
     #[serde(skip_serializing_if = "is_default")]
     pub manufacturer: String,
-    /// Board serial.
+    /// Board serial number.
     #[serde(skip_serializing_if = "is_default")]
     pub board_serial: String,
-    /// Labels that must be claimed with these values.
+    /// Labels that the machine must report with these values.
     #[serde(skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
 }
@@ -65,14 +66,14 @@ fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Stri
 }
 
 impl Selector {
-    /// Nothing was asked for.
+    /// Returns whether no field is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         is_default(self)
     }
 
-    /// Brings UUID, host name and MACs into the form in which machines claim theirs: lower case,
-    /// colons. Of an InfiniBand address only the last eight octets stay, the port's GUID.
+    /// Converts the UUID, host name and MAC addresses to the form that machines report: lower case,
+    /// with colons. InfiniBand addresses are reduced to their last 8 octets, the port GUID.
     pub fn normalise(&mut self) {
         for text in [&mut self.uuid, &mut self.hostname].into_iter().chain(&mut self.macs) {
             *text = text.trim().to_ascii_lowercase();
@@ -83,7 +84,8 @@ impl Selector {
         }
     }
 
-    /// Adds faults for values that are too long or can never match. `field` is the selector's path.
+    /// Records errors for values that are too long or can never match. `field` is the selector's
+    /// path.
     pub fn check(&self, field: &str, faults: &mut Faults) {
         let Self { uuid, serial, macs, hostname, asset, product, manufacturer, board_serial, labels } = self;
         if macs.len().max(labels.len()) > LIST_MAX {
@@ -99,7 +101,7 @@ impl Selector {
         }
     }
 
-    /// Its parts as `KEY=VALUE`; [`Selector::of_terms`] reads them.
+    /// Formats the selector as `KEY=VALUE` terms, which [`Selector::of_terms`] parses.
     #[must_use]
     pub fn terms(&self) -> Vec<String> {
         let mut own = self.clone();
@@ -110,10 +112,10 @@ impl Selector {
         single.chain(macs).chain(labels).collect()
     }
 
-    /// The selector of parts that were written as `KEY=VALUE`.
+    /// Parses a selector from `KEY=VALUE` terms.
     ///
     /// # Errors
-    /// A sentence, if one of them is not written so or has an unknown key.
+    /// Returns a message if a term is malformed or has an unknown key.
     pub fn of_terms<T: AsRef<str>>(terms: &[T]) -> Result<Self, String> {
         let mut selector = Self::default();
         for term in terms.iter().map(AsRef::as_ref) {
@@ -132,7 +134,7 @@ impl Selector {
         Ok(selector)
     }
 
-    /// The parts that are one text each, by their key.
+    /// Returns the single-valued fields with their keys.
     fn texts(&mut self) -> [(&'static str, &mut String); 7] {
         [
             ("uuid", &mut self.uuid),
@@ -146,7 +148,7 @@ impl Selector {
     }
 }
 
-/// Either way of writing it, and either case.
+/// Returns whether `text` is a MAC address, with colons or hyphens and in either case.
 fn is_mac(text: &str) -> bool {
     let octets: Vec<&str> = text.trim().split([':', '-']).collect();
     let is_octet = |octet: &&str| octet.len() == 2 && octet.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -168,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn macs_are_brought_into_the_form_in_which_machines_claim_them() {
+    fn macs_are_normalised_to_lower_case_with_colons() {
         let mut selector = mk_macs(&["52-54-00-AB-CD-EF", " 52:54:00:ab:cd:01 "]);
         assert_eq!(faults(&selector), Vec::<String>::new());
         selector.normalise();
@@ -176,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mac_that_is_a_number_to_yaml_is_met_with_a_word_about_quotes() {
+    fn non_string_mac_error_suggests_quotes() {
         for bad in ["{\"mac\":1122334455}", "{\"mac\":[\"52:54:00:12:34:56\",1122334455]}", "{\"mac\":null}"] {
             let said = serde_json::from_str::<Selector>(bad).unwrap_err().to_string();
             assert!(said.contains("in quotes"), "{said}");
@@ -184,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_never_match_is_refused_with_its_field() {
+    fn malformed_mac_is_rejected_with_field_path() {
         for bad in ["", "52:54:00:ab:cd", "52:54:00:ab:cd:eg", "525400abcdef", "52:54:0:ab:cd:ef"] {
             let said = faults(&mk_macs(&[bad])).concat();
             assert!(said.starts_with("spec.pools[0].match.mac: ") && said.contains("52:54:00:12:34:56"), "{said}");
@@ -192,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn terms_are_read_as_they_are_printed() {
+    fn terms_round_trip() {
         let terms = ["uuid=u", "serial=S1", "board-serial=b=1", "mac=52:54:00:12:34:ab", "label.rack=r1"];
         assert_eq!(Selector::of_terms(&terms).unwrap().terms(), terms);
         assert_eq!(Selector::of_terms(&["mac=52-54-00-12-34-AB"]).unwrap().macs, ["52:54:00:12:34:ab"]);
@@ -202,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_selector_is_bounded() {
+    fn oversized_selector_is_rejected() {
         assert_eq!(faults(&mk_macs(&["52:54:00:ab:cd:ef"; LIST_MAX + 1])).len(), 1);
         assert_eq!(faults(&Selector { serial: "x".repeat(TEXT_MAX + 1), ..Selector::default() }).len(), 1);
     }

@@ -1,115 +1,118 @@
-//! What a machine is told for an upgrade of Kubernetes, and what the leader checks before one.
-//! docs/upgrade-kubernetes.md has the rules.
+//! Job arguments for Kubernetes upgrades, and the cluster state that the leader checks beforehand.
+//! See docs/upgrade-kubernetes.md.
 
 use serde::{Deserialize, Serialize};
 
 use crate::upkeep::Addon;
 
-/// What a machine is to run. The argument of `fetch-programs`, `upgrade-etcd`,
+/// The upgrade target for one machine. It is the argument of `fetch-programs`, `upgrade-etcd`,
 /// `upgrade-control-plane` and `upgrade-kubelet`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Target {
-    /// Such as `v1.34.3`.
+    /// The Kubernetes version, such as `v1.34.3`.
     pub version: String,
-    /// Files that an operator named. Empty: the machine's own packages and its registry.
+    /// The user-supplied files. If empty, the machine uses its own packages and registry.
     pub files: Vec<NamedFile>,
-    /// The tag of etcd's image for `upgrade-etcd`, such as `3.5.26-0`; empty without that step.
+    /// The etcd image tag for `upgrade-etcd`, such as `3.5.26-0`. Empty if that step is not needed.
     pub etcd_tag: String,
-    /// The machine is a control plane.
+    /// Whether the machine is a control plane node.
     pub control_plane: bool,
-    /// It is the first control plane of this version, which runs `kubeadm upgrade apply`.
+    /// Whether this is the first control plane node to be upgraded, which runs `kubeadm upgrade
+    /// apply`.
     pub first: bool,
-    /// The folder with kubeadm's patches on the machine; empty if it joined without.
+    /// The kubeadm patches directory on the machine. Empty if it joined without patches.
     pub patches: String,
-    /// The add-ons that `kubeadm init` left out.
+    /// The add-ons that `kubeadm init` skipped.
     pub left_out: Vec<Addon>,
-    /// The checks that the cluster file has kubeadm ignore.
+    /// The preflight checks that kubeadm ignores, from the cluster file.
     pub ignored_checks: Vec<String>,
 }
 
-/// A program or an archive of images. The digest is what is trusted, not the place.
+/// A binary or image archive to download. Trust rests on the digest, not on the URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct NamedFile {
-    /// `kubeadm`, `kubelet`, `kubectl`, or a name that ends in `.tar`: an archive of images.
+    /// `kubeadm`, `kubelet`, `kubectl`, or the name of an image archive ending in `.tar`.
     pub name: String,
     /// An `http://` or `https://` URL, or an absolute path on the machine.
     pub url: String,
-    /// SHA-256 of its content, 64 hexadecimal digits.
+    /// The SHA-256 of the content, as 64 hexadecimal digits.
     pub sha256: String,
-    /// The machines that it is for, such as `x86_64`; empty: all.
+    /// The architecture that the file applies to, such as `x86_64`. Empty means all.
     pub architecture: String,
-    /// Only control planes need it.
+    /// Whether only control plane nodes need the file.
     pub control_planes_only: bool,
 }
 
-/// The state of a cluster that matters before and during an upgrade.
+/// The cluster state that is checked before and during an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Survey {
-    /// Each member of etcd, as it answered itself. Empty with an external etcd that can't be asked.
+    /// The status reported by each etcd member. Empty if etcd is external and cannot be queried.
     pub etcd: Vec<EtcdStatus>,
-    /// Deprecated APIs that were asked for since the API servers started.
+    /// The deprecated APIs that were requested since the API servers started.
     pub deprecated: Vec<DeprecatedApi>,
-    /// How many API servers gave no metrics. What they were asked is missing in `deprecated`.
+    /// The number of API servers whose metrics could not be read. Their requests are missing from
+    /// `deprecated`.
     pub unread_api_servers: u32,
-    /// Webhooks that refuse requests while they are away, and whose Pods all run on one Node.
+    /// Fail-closed admission webhooks whose Pods all run on one Node.
     pub webhooks: Vec<Webhook>,
-    /// PodDisruptionBudgets that allow no eviction now, as `namespace/name`.
+    /// The PodDisruptionBudgets that currently allow no evictions, as `namespace/name`.
     pub budgets: Vec<String>,
-    /// Nodes by the version of their kubelet, also those that Muster has no record of.
+    /// The Nodes grouped by kubelet version, including Nodes that Muster does not manage.
     pub kubelets: Vec<Kubelets>,
-    /// Names of all Nodes that are control planes.
+    /// The names of all control plane Nodes.
     pub control_planes: Vec<String>,
-    /// Names of Nodes that are not Ready.
+    /// The names of the Nodes that are not Ready.
     pub not_ready: Vec<String>,
 }
 
-/// One member of etcd.
+/// The status of one etcd member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct EtcdStatus {
-    /// Its name, which kubeadm makes that of its Node.
+    /// The member name, which kubeadm sets to the Node name.
     pub name: String,
-    /// Such as `3.5.26`; empty if it did not answer.
+    /// The etcd version, such as `3.5.26`. Empty if the member did not respond.
     pub version: String,
-    /// It does not vote.
+    /// Whether the member is a non-voting learner.
     pub learner: bool,
 }
 
-/// A line of the API server's metric `apiserver_requested_deprecated_apis`.
+/// One series of the API server metric `apiserver_requested_deprecated_apis`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeprecatedApi {
-    /// Such as `flowcontrol.apiserver.k8s.io/v1beta3 flowschemas`.
+    /// The group, version and resource, such as `flowcontrol.apiserver.k8s.io/v1beta3 flowschemas`.
     pub api: String,
-    /// The minor version that no longer serves it, such as `1.32`.
+    /// The Kubernetes minor version that removes the API, such as `1.32`.
     pub removed_in: String,
-    /// How many requests were counted.
+    /// The number of requests.
     pub requests: u64,
-    /// Who has written objects through it, by their `managedFields`. Readers leave no name.
+    /// The field managers that wrote objects through this API, from `managedFields`. Read-only
+    /// clients are not recorded.
     pub clients: Vec<String>,
 }
 
-/// An admission webhook that is away while one Node is drained.
+/// An admission webhook that becomes unavailable when a single Node is drained.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Webhook {
-    /// Its name in its configuration.
+    /// The webhook's name in its configuration.
     pub name: String,
-    /// That Node; empty if no Pod serves it now.
+    /// The Node that runs the webhook's Pods. Empty if no Pod currently serves it.
     pub node: String,
 }
 
-/// The Nodes whose kubelet has one version.
+/// The Nodes that run one kubelet version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Kubelets {
-    /// Such as `v1.33.4`.
+    /// The kubelet version, such as `v1.33.4`.
     pub version: String,
-    /// How many there are.
+    /// The number of Nodes.
     pub count: u32,
-    /// The first few names.
+    /// The names of the first few Nodes.
     pub nodes: Vec<String>,
 }

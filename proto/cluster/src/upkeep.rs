@@ -1,25 +1,25 @@
-//! What Muster has set in a cluster and on its machines, and checks again later, because `kubeadm
-//! upgrade` undoes it. docs/clusters.md has the rules.
+//! Settings that Muster checks for drift in clusters and on machines, because `kubeadm upgrade`
+//! reverts them. See docs/clusters.md.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{ClusterSpec, JobKind, Labelling, Relabel};
 
-/// The ClusterRoleBinding by which a cluster approves the first certificate of any token of
-/// kubeadm's own group (kubeadm cmd/phases/bootstraptoken/node).
+/// The ClusterRoleBinding that auto-approves the initial CSR of any token in kubeadm's bootstrap
+/// group (kubeadm cmd/phases/bootstraptoken/node).
 pub const APPROVES_TOKENS: &str = "kubeadm:node-autoapprove-bootstrap";
-/// The one by which it approves the renewals of its kubelets.
+/// The ClusterRoleBinding that auto-approves kubelet certificate renewals.
 pub const APPROVES_RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotation";
-/// The RoleBinding in `kube-public` that lets everybody read `cluster-info`.
+/// The RoleBinding in `kube-public` that allows anonymous access to `cluster-info`.
 pub const OPENS_CLUSTER_INFO: &str = "kubeadm:bootstrap-signer-clusterinfo";
 
-/// The [`check`](crate::facts::Finding::check) of a machine whose kubeconfigs have lost a second
-/// authority.
+/// The [`check`](crate::facts::Finding::check) reported when a machine's kubeconfigs have lost
+/// their second CA.
 pub const AUTHORITY_LOST: &str = "AuthorityLost";
 
-/// Words in the keys of taints that a controller takes off once a new Node is fit, such as
-/// `node.cilium.io/agent-not-ready`.
+/// Substrings of the keys of startup taints, such as `node.cilium.io/agent-not-ready`. A controller
+/// removes these taints once a new Node is ready.
 const OF_STARTUP: [&str; 4] = ["not-ready", "uninitialized", "startup", "readiness"];
 
 /// An add-on that kubeadm installs.
@@ -32,7 +32,7 @@ pub enum Addon {
 }
 
 impl Addon {
-    /// Its name in kubeadm's phases, and that of its objects.
+    /// Returns the name used for the add-on's kubeadm phase and its Kubernetes objects.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Proxy => "kube-proxy",
@@ -40,7 +40,7 @@ impl Addon {
         }
     }
 
-    /// Its field in a `ClusterConfiguration`.
+    /// Returns the add-on's field name in `ClusterConfiguration`.
     pub const fn field(self) -> &'static str {
         match self {
             Self::Proxy => "proxy",
@@ -49,39 +49,39 @@ impl Addon {
     }
 }
 
-/// What is to stay as it was set in a cluster's API.
+/// The cluster-wide settings that drift correction enforces through the Kubernetes API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterSettings {
-    /// The cluster approves no certificate request by kubeadm's two bindings.
+    /// Whether kubeadm's 2 CSR auto-approval bindings must stay disabled.
     pub no_approvals: bool,
-    /// `cluster-info` is closed.
+    /// Whether anonymous access to `cluster-info` must stay disabled.
     pub closed: bool,
-    /// The add-ons that `kubeadm init` left out.
+    /// The add-ons that `kubeadm init` skipped.
     pub left_out: Vec<Addon>,
-    /// An API server has got another version since the last check.
+    /// Whether an API server's version has changed since the last check.
     pub upgraded: bool,
 }
 
-/// What is to stay as it was set on one machine.
+/// The settings that drift correction enforces on one machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MachineSettings {
-    /// The folder with kubeadm's patches on the machine; empty if it joined without.
+    /// The kubeadm patches directory on the machine. Empty if it joined without patches.
     pub patches: String,
-    /// It has static Pods, which may be restarted.
+    /// Whether the machine is a control plane node, whose static Pods may be restarted.
     pub control_plane: bool,
 }
 
 impl MachineSettings {
-    /// The kind of the job that keeps them.
+    /// Returns the kind of job that enforces these settings.
     pub const fn kind(&self) -> JobKind {
         if self.control_plane { JobKind::KeepControlPlane } else { JobKind::KeepWorker }
     }
 }
 
 impl ClusterSpec {
-    /// The add-ons that the cluster file leaves out.
+    /// Returns the add-ons that the cluster file skips or disables.
     pub fn left_out(&self) -> Vec<Addon> {
         let skipped = self.kubeadm.init["skipPhases"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let is_left_out = |addon: &Addon| {
@@ -91,8 +91,8 @@ impl ClusterSpec {
         [Addon::Proxy, Addon::Dns].into_iter().filter(is_left_out).collect()
     }
 
-    /// The folder of patches on the machine that ran `kubeadm init`, or on one that ran `kubeadm
-    /// join`; empty if there is none.
+    /// Returns the patches directory for `kubeadm init` if `ran_init`, and for `kubeadm join`
+    /// otherwise. Empty if none is configured.
     pub fn patches(&self, ran_init: bool) -> &str {
         let fields = if ran_init { &self.kubeadm.init } else { &self.kubeadm.join };
         fields["patches"]["directory"].as_str().unwrap_or_default()
@@ -100,9 +100,9 @@ impl ClusterSpec {
 }
 
 impl Labelling {
-    /// The change that gives a Node back what it lacks of these, still without Nodes; `None` if
-    /// there is nothing to give back. A taint is left off if it would evict Pods, or if it is meant
-    /// to be taken off.
+    /// Returns the change that restores missing labels and taints, with an empty Node list, or
+    /// `None` if there is nothing to restore. `NoExecute` taints and startup taints are not
+    /// restored.
     pub fn restoring(&self) -> Option<Relabel> {
         let stays_off = |taint: &&String| {
             let key = taint.split(['=', ':']).next().unwrap_or_default();
@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn labels_and_taints_come_back_but_for_those_that_evict_or_are_meant_to_go() {
+    fn restoring_skips_no_execute_and_startup_taints() {
         let taints = ["team=not-ready:NoSchedule", "gpu:NoExecute", "node.cilium.io/agent-not-ready=true:NoSchedule"];
         let all = Labelling { labels: [("rack".into(), "7".into())].into(), taints: taints.map(Into::into).to_vec() };
         let patch = all.restoring().unwrap().patch(&json!({ "metadata": { "labels": { "rack": "8" } } })).unwrap();
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn an_add_on_is_left_out_by_its_phase_by_the_phase_of_all_or_by_its_field() {
+    fn addon_is_skipped_by_phase_or_disabled_field() {
         let left_out = |init, cluster| {
             let kubeadm = crate::KubeadmFields { init, cluster, ..crate::KubeadmFields::default() };
             ClusterSpec { kubeadm, ..ClusterSpec::default() }.left_out()

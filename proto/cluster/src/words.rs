@@ -1,10 +1,10 @@
-//! Closed lists of words in a cluster file.
+//! String-valued enums of the cluster file.
 
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-/// A word that is not in its list.
+/// The error returned when a string matches no variant of an enum.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{word:?} is not possible here; it is one of {known}")]
 pub struct UnknownWord {
@@ -19,10 +19,10 @@ macro_rules! words {
         pub enum $name { $($(#[$variant_doc])* #[serde(rename = $word)] $variant),+ }
 
         impl $name {
-            /// All there are.
+            /// All variants.
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
-            /// The word for it, in a cluster file and wherever it is shown.
+            /// Returns the string used for this variant in cluster files and output.
             #[must_use]
             pub const fn word(self) -> &'static str {
                 match self { $(Self::$variant => $word),+ }
@@ -47,92 +47,92 @@ macro_rules! words {
 }
 
 words! {
-    /// What a node is in its cluster.
+    /// The role of a node in its cluster.
     Role {
-        /// Runs the API server and, stacked, an etcd member. Receives CA keys.
+        /// Runs the API server and, with stacked etcd, an etcd member. Receives CA keys.
         ControlPlane = "control-plane",
         /// Runs workloads.
         Worker = "worker",
     }
 
-    /// How a machine gets into a pool.
+    /// The way in which machines are admitted to a pool.
     #[derive(Default)]
     Admission {
-        /// An operator approves each; a token only gets it into the queue.
+        /// A user approves each machine. A token only adds the machine to the approval queue.
         #[default]
         Approve = "approve",
-        /// A token of the pool admits a worker.
+        /// A pool token admits a worker.
         Token = "token",
-        /// A single-use token made for one named node admits it.
+        /// A single-use token admits the one named node that it was created for.
         Bound = "bound",
     }
 
-    /// Who approves the certificate requests of joining nodes.
+    /// The approval mode for the CSRs of joining nodes.
     #[derive(Default)]
     CsrApproval {
-        /// Muster, each by what the state knows of the machine.
+        /// Muster approves each CSR after checking it against the machine's record.
         #[default]
         Muster = "muster",
-        /// Like `Muster`, but approves only once nobody else can have made a request.
+        /// Like `Muster`, but waits until nobody else can have submitted a CSR.
         Strict = "strict",
-        /// The cluster itself, for any name that a token's holder asks for.
+        /// The cluster approves CSRs itself, for any node name that a token holder requests.
         Auto = "auto",
     }
 
-    /// Who may read `kube-public/cluster-info`.
+    /// The access policy for `kube-public/cluster-info`.
     #[derive(Default)]
     ClusterInfo {
-        /// Everybody, as kubeadm leaves it.
+        /// Anonymous access is allowed, which is kubeadm's default.
         #[default]
         Open = "open",
-        /// Only who has credentials: kubeadm's binding for it is taken away.
+        /// Credentials are required. Muster removes kubeadm's RoleBinding.
         Closed = "closed",
     }
 
-    /// How control planes get a cluster's PKI.
+    /// The method by which control plane nodes receive the cluster's PKI.
     #[derive(Default)]
     Certificates {
-        /// Through the Secret `kubeadm-certs`.
+        /// Through the `kubeadm-certs` Secret.
         #[default]
         Secret = "secret",
-        /// Over their agent's stream.
+        /// Over the agent's stream.
         Direct = "direct",
     }
 
-    /// How nodes find their cluster and know it.
+    /// The method by which nodes discover and authenticate their cluster.
     #[derive(Default)]
     Discovery {
-        /// By a file with the CA in it, over their agent's stream.
+        /// A discovery file that contains the CA, sent over the agent's stream.
         #[default]
         File = "file",
-        /// By token, with pins of the CA.
+        /// A bootstrap token with CA pins.
         Token = "token",
-        /// By token without pins: the CA is not verified.
+        /// A bootstrap token without pins. The CA is not verified.
         TokenUnsafe = "token-unsafe",
     }
 
-    /// When Muster reboots the machines of a pool without being asked.
+    /// The automatic reboot policy of a pool.
     #[derive(Default)]
     Reboot {
-        /// Only an operator has them rebooted.
+        /// Machines are rebooted only at a user's request.
         #[default]
         Never = "never",
-        /// When a machine says that an update needs it.
+        /// A machine is rebooted when it reports that an update requires it.
         WhenRequired = "when-required",
     }
 
-    /// Who gives Nodes their `providerID`, which never changes after that.
+    /// The source of a Node's `providerID`, which is immutable once set.
     ProviderId {
-        /// Muster: `muster://` and the node's id.
+        /// Muster sets it to `muster://` followed by the node ID.
         Muster = "muster",
-        /// Nobody at first: a cloud controller manager sets its own.
+        /// Muster leaves it unset for a cloud controller manager to set.
         None = "none",
     }
 
-    /// Keys of a cluster's authorities, in kubeadm's words.
+    /// The key algorithm of a cluster's CAs, using kubeadm's names.
     #[derive(Default)]
     KeyAlgorithm {
-        /// kubeadm's default.
+        /// RSA with 2048 bits, which is kubeadm's default.
         #[default]
         Rsa2048 = "RSA-2048",
         /// RSA with 3072 bits.
@@ -145,7 +145,7 @@ words! {
 }
 
 impl CsrApproval {
-    /// Whether Muster approves the requests. Strict or not, it needs the same rights in the
+    /// Returns whether Muster approves CSRs. `Muster` and `Strict` need the same permissions in the
     /// cluster.
     #[must_use]
     pub fn is_musters(self) -> bool {
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_leads_to_its_meaning_and_back_and_another_is_refused_with_the_list() {
+    fn role_round_trips_and_error_lists_valid_values() {
         for role in Role::ALL {
             assert_eq!(role.to_string().parse(), Ok(*role));
         }

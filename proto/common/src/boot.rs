@@ -1,18 +1,17 @@
-//! How machines that boot over the network find the agent: what a server hands out, and what
-//! scripts ask it for.
+//! URLs and iPXE scripts with which network-booted machines download the agent.
 
-/// The URL of the agent's initramfs archive. `server` is `http://HOST:PORT`, and `architecture` is
-/// the boot loader's name for it. The URL always refers to the server's current release, so boot
-/// scripts need no change after an upgrade.
+/// Returns the URL of the agent's initramfs archive. `server` is `http://HOST:PORT`, and
+/// `architecture` is the boot loader's name for the architecture. The URL always refers to the
+/// server's current release, so boot scripts need no change after an upgrade.
 pub fn archive(server: &str, architecture: &str) -> String {
     format!("{server}/boot/current/{architecture}.cpio.gz")
 }
 
-/// An iPXE script that boots the URL `kernel` and the URLs in `images`, which spaces part, with the
-/// agent from the first of `servers` that has it.
+/// Returns an iPXE script that boots the `kernel` URL with the space-separated initrd URLs in
+/// `images`. The script loads the agent from the first of `servers` that has it.
 ///
-/// Linux's EFI stub loads the files that `initrd=` names. The names are harmless on BIOS machines,
-/// and where iPXE passes all files by itself. `netX` is the network device that the machine booted
+/// Linux's EFI stub loads the files named by `initrd=`. The names are harmless on BIOS machines and
+/// where iPXE passes all files automatically. `netX` is the network device that the machine booted
 /// from.
 pub fn ipxe(kernel: &str, images: &str, arguments: &str, servers: &[String]) -> String {
     let archives = servers.iter().map(|server| format!("initrd --name muster {}", archive(server, "${buildarch}")));

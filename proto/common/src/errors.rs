@@ -1,11 +1,12 @@
-//! Errors and their causes.
+//! Helpers for walking and formatting error chains.
 
 use std::{error::Error, io, iter};
 
-/// Most causes that are followed; the bound is against an error that refers to itself.
+/// The maximum number of causes to follow, which guards against cyclic chains.
 const CAUSES_MAX: usize = 32;
 
-/// An error and its causes, the outermost first, also those inside of an [`io::Error`].
+/// Iterates over an error and its causes, outermost first, including errors wrapped in an
+/// [`io::Error`].
 pub fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     iter::successors(Some(error), |error| cause_of(*error)).take(CAUSES_MAX)
 }
@@ -17,7 +18,7 @@ fn cause_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'st
     }
 }
 
-/// The messages of an error and its causes, each once, joined by colons.
+/// Joins the messages of an error and its causes with colons, omitting duplicates.
 pub fn in_one_line(error: &(dyn Error + 'static)) -> String {
     let mut line = String::new();
     for text in causes(error).map(ToString::to_string) {
@@ -35,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_cause_is_said_once_and_found_inside_of_an_io_error() {
+    fn chain_unwraps_io_errors_and_omits_duplicates() {
         let number = "x".parse::<u8>().unwrap_err();
         let error = io::Error::other(io::Error::other(number.clone()));
         assert_eq!(in_one_line(&error), number.to_string());

@@ -7,20 +7,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Atomically replaces the file `path` with `content`: writes a temporary file beside it, fsyncs,
-/// renames, and fsyncs the directory. When run as root, the file keeps its previous owner; a new
-/// file gets the directory's owner.
+/// Atomically replaces the file at `path` with `content`. Writes a temporary file in the same
+/// directory, fsyncs it, renames it and fsyncs the directory. When run as root, the file keeps its
+/// previous owner, and a new file gets the directory's owner.
 ///
 /// # Errors
-/// If the disk refuses; the old file is then whole.
+/// Returns any I/O error. The file is never left partially written.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
     let temporary = temporary_for(path);
-    // Left over from a crash, perhaps with another mode.
+    // A crash may have left a temporary file with a different mode.
     remove(&temporary)?;
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary)?;
     let written = keep_owner(&file, if path.exists() { path } else { folder_of(path) })
         .and_then(|()| file.write_all(content))
-        // The umask took bits away when the file was made.
+        // The umask may have cleared mode bits at creation.
         .and_then(|()| file.set_permissions(fs::Permissions::from_mode(mode)))
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, path));
@@ -35,7 +35,7 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
 /// Removes a file durably. A missing file is not an error.
 ///
 /// # Errors
-/// If the disk refuses.
+/// Returns any I/O error from removing the file or syncing its directory.
 pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -44,10 +44,10 @@ pub fn remove(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes a directory and its parents with `mode` where they are absent.
+/// Creates a directory and any missing parents with `mode`.
 ///
 /// # Errors
-/// If the disk refuses.
+/// Returns an I/O error if a directory cannot be created.
 pub fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
     fs::DirBuilder::new().recursive(true).mode(mode).create(path)
 }
@@ -55,16 +55,16 @@ pub fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
 /// Fsyncs a directory, which makes new, renamed and removed entries durable.
 ///
 /// # Errors
-/// If the disk refuses.
+/// Returns an I/O error if the directory cannot be opened or synced.
 pub fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// When run as root, gives a new file or directory to the owner of `like`, who has to read it. Does
-/// nothing for other users, who cannot change owners.
+/// When run as root, gives a new file or directory the same owner as `like`, so that this owner can
+/// read it. Does nothing for other users, who cannot change ownership.
 ///
 /// # Errors
-/// Those of the operating system.
+/// Returns any I/O error from reading the metadata or changing the owner.
 pub fn keep_owner(made: &File, like: &Path) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() {
         return Ok(());
@@ -76,13 +76,13 @@ pub fn keep_owner(made: &File, like: &Path) -> io::Result<()> {
     fchown(made, Some(owner.uid()), Some(owner.gid()))
 }
 
-/// The directory of a file; the working directory for a bare name.
+/// Returns the parent directory of `path`, or `.` for a bare file name.
 pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// The name of the temporary file. It is hidden, so that programs that scan the directory ignore
-/// it, as kubelet does with manifests.
+/// Returns the temporary path for `path`. It is a hidden file, so that directory scanners such as
+/// the kubelet's manifest watcher ignore it.
 fn temporary_for(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{}.new", path.file_name().unwrap_or_default().to_string_lossy()))
 }
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_written_file_has_its_content_and_mode_and_nothing_lies_beside_it() {
+    fn replace_sets_content_and_mode_without_leftovers() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         replace(&path, 0o600, b"one").unwrap();
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_crash_left_beside_a_file_does_not_matter() {
+    fn replace_ignores_stale_temporary_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         fs::write(temporary_for(&path), b"half").unwrap();
@@ -112,14 +112,14 @@ mod tests {
     }
 
     #[test]
-    fn removing_an_absent_file_is_fine() {
+    fn removing_missing_file_succeeds() {
         let dir = tempfile::tempdir().unwrap();
         remove(&dir.path().join("absent")).unwrap();
     }
 
     #[test]
     #[ignore = "e2e: needs root"]
-    fn what_root_replaces_goes_on_belonging_to_its_owner() {
+    fn replace_as_root_preserves_owner() {
         const NOBODY: u32 = 65_534;
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config");

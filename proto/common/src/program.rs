@@ -1,7 +1,7 @@
-//! Which program this is.
+//! Version information for the running binary.
 
-/// The program's version, with the source revision if `MUSTER_REVISION` was set at build time:
-/// `0.1.0+1a2b3c4`.
+/// Returns the binary's version, with the source revision if `MUSTER_REVISION` was set at build
+/// time: `0.1.0+1a2b3c4`.
 #[must_use]
 pub fn version() -> String {
     let version = env!("CARGO_PKG_VERSION");

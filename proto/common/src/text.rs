@@ -1,19 +1,20 @@
-//! Text that people write and paste. Editors, shells, chat programs and web pages change it in ways
-//! that a screen does not show. Files are cleaned. A command line is taken as it is, and a changed
-//! character in it is named if the command fails.
+//! Normalises text that users write or paste. Editors, shells, chat clients and web pages can
+//! introduce invisible or look-alike characters. File contents are cleaned. Command-line arguments
+//! are used unchanged, and a suspicious character is reported if the command fails.
 
 use std::ffi::OsString;
 
-/// Characters without width: soft hyphen, zero-width space, marks of direction, word joiner, byte
+/// Zero-width characters: soft hyphen, zero-width space, direction marks, word joiner and byte
 /// order mark.
 const WITHOUT_WIDTH: [char; 6] = ['\u{ad}', '\u{200b}', '\u{200e}', '\u{200f}', '\u{2060}', '\u{feff}'];
-/// What word processors make of a hyphen. The first two look the same.
+/// Characters that word processors substitute for a hyphen. The first 2 look identical to it.
 const DASHES: [char; 5] = ['\u{2010}', '\u{2011}', '\u{2013}', '\u{2014}', '\u{2212}'];
-/// What they make of `"`, and of `'`.
+/// Characters that word processors substitute for `"` and `'`.
 const DOUBLE_QUOTES: [char; 3] = ['\u{201c}', '\u{201d}', '\u{201e}'];
 const SINGLE_QUOTES: [char; 2] = ['\u{2018}', '\u{2019}'];
 
-/// The text of a file in UTF-8, in UTF-16 as PowerShell writes it, or else in Latin-1.
+/// Decodes file contents as UTF-16 if they have its byte order mark (as written by PowerShell),
+/// otherwise as UTF-8, falling back to Latin-1.
 #[must_use]
 pub fn decode(bytes: &[u8]) -> String {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
@@ -26,22 +27,24 @@ pub fn decode(bytes: &[u8]) -> String {
     }
 }
 
-/// [`decode`], then [`clean`]. No other copy of the text stays in memory, so it may hold a secret.
+/// Applies [`decode`] and then [`clean`]. The intermediate copy is zeroed, so the text may contain
+/// a secret.
 #[must_use]
 pub fn read(bytes: &[u8]) -> String {
     clean(&zeroize::Zeroizing::new(decode(bytes)))
 }
 
-/// The text as it was meant: plain spaces, hyphens and line ends, and nothing invisible. Curly
-/// quotes become plain ones on lines that have no plain ones. Lines keep their numbers.
+/// Replaces look-alike spaces, hyphens and CRLF with their ASCII forms, and removes invisible
+/// characters. Curly quotes are replaced on lines that have no ASCII quotes. Line numbers are
+/// preserved.
 #[must_use]
 pub fn clean(text: &str) -> String {
     let mut cleaned = String::with_capacity(text.len());
     for line in text.split_inclusive('\n') {
         let has_plain_quotes = line.contains(['"', '\'']);
-        // An apostrophe has no opening quote.
+        // A closing quote without an opening quote is an apostrophe.
         let has_single_quotes = !has_plain_quotes && line.contains(SINGLE_QUOTES[0]);
-        // A longer dash counts only where it begins an item of a list.
+        // Longer dashes are replaced only where they start a list item.
         let first = line.len() - line.trim_start().len();
         cleaned.extend(line.char_indices().filter_map(|(at, letter)| match letter {
             '\r' if line[at..].starts_with("\r\n") => None,
@@ -56,8 +59,8 @@ pub fn clean(text: &str) -> String {
     cleaned
 }
 
-/// One value from a variable or a file: cleaned, and without the blanks and quotes around it.
-/// Docker's `--env-file` passes quotes on.
+/// Cleans a single value from an environment variable or file, and strips surrounding whitespace
+/// and quotes. Docker's `--env-file` does not remove quotes.
 #[must_use]
 pub fn value(text: &str) -> String {
     zeroize::Zeroizing::new(clean(text)).trim().trim_matches(['"', '\'']).to_owned()
@@ -67,8 +70,9 @@ fn is_other_space(letter: char) -> bool {
     letter.is_whitespace() && !letter.is_ascii()
 }
 
-/// For a command that failed: a sentence about the first changed character of its line, if it has
-/// one. `arguments` begin with the program. None is repeated, because one may be a secret.
+/// Returns a hint about the first invisible or look-alike character in the arguments of a failed
+/// command, if any. `arguments` starts with the program name. The hint never quotes an argument,
+/// because it may be a secret.
 pub fn changed_argument(arguments: impl IntoIterator<Item = OsString>) -> Option<String> {
     arguments.into_iter().enumerate().skip(1).find_map(|(number, argument)| {
         let argument = argument.to_string_lossy();
@@ -79,7 +83,7 @@ pub fn changed_argument(arguments: impl IntoIterator<Item = OsString>) -> Option
                 '\r' => "a carriage return, as files from Windows have at the end of each line",
                 _ if is_other_space(letter) => "a character that looks like a space",
                 _ if WITHOUT_WIDTH.contains(&letter) => "a character that can't be seen",
-                // In a sentence, such as a reason, dashes and quotes are meant.
+                // Dashes and quotes are intentional in free text, such as a reason.
                 _ if DASHES.contains(&letter) && !argument.contains(' ') => "a dash in place of - or --",
                 _ if is_quote && begins => "a curly quote, which the shell does not take away",
                 _ => return None,
@@ -97,7 +101,7 @@ mod field {
     const FILE: &str = "pools:\n  - name: \"gpu-1\"\n    taints: ['a']\n";
 
     #[test]
-    fn a_file_says_the_same_whichever_program_it_came_through() {
+    fn read_normalises_encodings_and_look_alike_characters() {
         let changes: [fn(&str) -> String; 7] = [
             |text| text.replace('\n', "\r\n"),
             |text| text.replace(' ', "\u{a0}"),
@@ -117,14 +121,14 @@ mod field {
     }
 
     #[test]
-    fn quotes_and_dashes_of_a_sentence_stay() {
+    fn quotes_and_dashes_in_prose_are_preserved() {
         for text in ["note: \"the \u{201c}old\u{201d} rack\"", "note: Ann\u{2019}s rack \u{2013} row 2"] {
             assert_eq!(clean(text), text);
         }
     }
 
     #[test]
-    fn a_changed_character_of_a_line_is_named_and_its_argument_is_not_repeated() {
+    fn hint_names_character_without_quoting_argument() {
         let said = |argument: &str| changed_argument(["muster", "run", argument].map(OsString::from));
         for (argument, code) in [
             ("--token\u{a0}canary", "U+00A0"),

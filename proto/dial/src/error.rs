@@ -1,4 +1,4 @@
-//! Why there is no connection. Each reason has a sentence of its own, because each has another fix.
+//! Connection errors. Each failure mode has its own message, because each needs a different fix.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -7,27 +7,26 @@ use std::{error, fmt};
 use muster_trust::VerifyError;
 use rustls::AlertDescription as Alert;
 
-/// What happened at one address.
+/// The reason why a connection attempt to one address failed.
 #[derive(Debug)]
 pub enum Fault {
-    /// Nothing came back.
+    /// The TCP connection attempt timed out.
     Silent,
-    /// The host, or a firewall for it, refused the connection.
+    /// The host or a firewall refused the connection.
     Refused,
-    /// This machine or a router knows no way there.
+    /// There is no route to the host or network.
     NoRoute(io::Error),
-    /// TCP is connected, and the TLS handshake did not end in time.
+    /// TCP connected, but the TLS handshake timed out.
     Stalled,
-    /// The other end closed the connection during the TLS handshake.
+    /// The peer closed the connection during the TLS handshake.
     HungUp,
-    /// The answer is no TLS.
+    /// The peer's response is not TLS.
     NotTls,
-    /// The other end speaks TLS, but has no version or application protocol in common with this
-    /// one.
+    /// The peer supports TLS, but no common version or application protocol was found.
     OtherTls(rustls::Error),
     /// The TLS handshake failed, usually because a certificate was rejected.
     Tls(io::Error),
-    /// Any other error of the system.
+    /// Any other operating system error.
     System(io::Error),
 }
 
@@ -108,21 +107,21 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Why no address of a name could be used. Its text is complete but for the name, which the caller
-/// puts before it. Its source is the first [`Fault::Tls`].
+/// The error returned when no address of a host could be used. The message omits the host name,
+/// which the caller should prepend. The error's source is the first [`Fault::Tls`].
 #[derive(Debug)]
 pub struct Error {
-    /// A name was called, not an address.
+    /// Whether the target was a DNS name instead of an IP address.
     pub(crate) is_name: bool,
-    /// Why the name does not resolve. If there are `faults` too, they are of its earlier addresses.
+    /// The DNS error, if resolution failed. Any `faults` then refer to previously cached addresses.
     pub unresolved: Option<String>,
-    /// What happened at each address, in the order in which they were tried.
+    /// The failure at each address, in the order of the attempts.
     pub faults: Vec<(SocketAddr, Fault)>,
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Each sentence is said once, after all the addresses that it is true for.
+        // Group the addresses that failed with the same message.
         let mut said: Vec<(String, Vec<String>)> = Vec::new();
         for (address, fault) in &self.faults {
             let (sentence, address) = (fault.to_string(), address.ip().to_string());

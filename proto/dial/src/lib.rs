@@ -1,13 +1,14 @@
-//! The one way in which Muster's programs open a connection. A test holds all other code to it.
+//! Opens outbound TCP and TLS connections for all Muster binaries. A test enforces that no other
+//! code opens connections directly.
 //!
-//! A name may have several addresses, and some of them may be dead. They are tried as in RFC 8305
-//! ("Happy Eyeballs"): IPv6 and IPv4 in turn, the next one after a short delay while the earlier
-//! attempts go on. The first that works is used. With TLS, "works" includes the handshake. An
-//! address that failed is named in the log, and is tried last for some minutes.
+//! Use [`tcp`] or [`tls`] to connect. If a name has several addresses, they are raced as in RFC
+//! 8305 (Happy Eyeballs): IPv6 and IPv4 alternate, and each attempt starts after a short delay
+//! while earlier attempts continue. The first to succeed is used. For TLS, success includes the
+//! handshake. A failed address is logged and tried last for the next 10 minutes.
 //!
-//! If there is no connection, the [`Error`] says what happened at each address.
+//! If all attempts fail, the [`Error`] reports a [`Fault`] for each address.
 //!
-//! Absent on purpose: proxies, a resolver of our own, and retries. Each caller has its own pace.
+//! The crate has no proxy support, custom resolver or retries. Callers implement their own backoff.
 
 mod error;
 mod memory;
@@ -32,25 +33,26 @@ pub use error::{Error, Fault};
 pub use memory::pass_over;
 use race::{Handshake, Race};
 
-/// `HOST:PORT`, with an IPv6 address in brackets.
+/// Formats `HOST:PORT`, putting an IPv6 address in brackets.
 #[must_use]
 pub fn authority(host: &str, port: u16) -> String {
     if host.contains(':') && !host.starts_with('[') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// A TCP connection to `HOST:PORT`, with `TCP_NODELAY`. `within` includes the lookup of the name.
+/// Opens a TCP connection to `HOST:PORT` with `TCP_NODELAY`. The timeout `within` includes DNS
+/// resolution.
 ///
 /// # Errors
-/// If no address of it takes a connection in time.
+/// Fails if no address accepts a connection in time.
 pub async fn tcp(authority: &str, within: Duration) -> Result<TcpStream, Error> {
     connect(authority, within, &|stream| ready(Ok(stream)).boxed()).boxed().await
 }
 
-/// A TLS connection to `HOST:PORT`, whose certificate `connector` has verified for `name`. `within`
-/// includes the lookup of the name, and the handshake.
+/// Opens a TLS connection to `HOST:PORT`. `connector` verifies the certificate for `name`. The
+/// timeout `within` includes DNS resolution and the handshake.
 ///
 /// # Errors
-/// If no address of it completes a handshake in time.
+/// Fails if no address completes a handshake in time.
 pub async fn tls(
     authority: &str,
     name: ServerName<'static>,
@@ -60,15 +62,16 @@ pub async fn tls(
     connect(authority, within, &|stream| connector.connect(name.clone(), stream).boxed()).boxed().await
 }
 
-/// The addresses of `HOST:PORT`, each once and at least one, in the order of the system's resolver.
+/// Resolves `HOST:PORT` to a non-empty list of unique addresses. The list follows the system
+/// resolver's order, with the IP families interleaved.
 ///
 /// # Errors
-/// A sentence: what the resolver says, or that it does not answer.
+/// Returns a message if resolution fails or times out.
 pub async fn resolve(authority: &str, within: Duration) -> Result<Vec<SocketAddr>, String> {
     if let Ok(address) = authority.parse() {
         return Ok(vec![address]);
     }
-    // In a task of its own, so that an answer which comes too late serves the next attempt.
+    // Resolve in a separate task, so that a late response is still cached for the next attempt.
     match timeout(within, tokio::spawn(look_up(authority.to_owned()))).await {
         Ok(Ok(found)) => found,
         Ok(Err(ended)) => Err(ended.to_string()),
@@ -90,7 +93,7 @@ async fn look_up(authority: String) -> Result<Vec<SocketAddr>, String> {
 async fn connect<S: Send>(authority: &str, within: Duration, handshake: Handshake<'_, S>) -> Result<S, Error> {
     let deadline = Instant::now() + within;
     let earlier = memory::addresses(authority);
-    // While name servers are down, the addresses of before do: TLS shows who is there.
+    // If DNS is down, fall back to the cached addresses. TLS still authenticates the peer.
     let patience = if earlier.is_empty() { within } else { within / 2 };
     let (addresses, unresolved) = match resolve(authority, patience).await {
         Ok(addresses) => (addresses, None),

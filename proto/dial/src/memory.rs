@@ -1,4 +1,5 @@
-//! What this process has learned about the addresses of names, and the order that follows from it.
+//! A process-wide cache of resolved addresses and their recent failures, which determines the order
+//! of attempts.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -9,34 +10,36 @@ use tokio::time::Instant;
 
 use crate::Fault;
 
-/// After this time an address has its usual place again. RFC 6555 recommends ten minutes.
+/// How long an address stays deprioritised. RFC 6555 recommends 10 minutes.
 const KEPT: Duration = Duration::from_secs(600);
-/// The most names that are remembered. A server calls its peers and the endpoints of its clusters.
+/// The maximum number of cached names. A server connects to its peers and to its clusters'
+/// endpoints.
 const NAMES_MAX: usize = 1024;
-/// The most addresses of one name that are tried.
+/// The maximum number of addresses to try per name.
 const ADDRESSES_MAX: usize = 32;
 
-/// By `HOST:PORT`.
+/// The cache, keyed by `HOST:PORT`.
 static NAMES: Mutex<BTreeMap<String, Name>> = Mutex::new(BTreeMap::new());
 
 #[derive(Default)]
 struct Name {
-    /// What the resolver said last.
+    /// The most recently resolved addresses.
     addresses: Vec<SocketAddr>,
-    /// The address of the last connection.
+    /// The address of the most recent connection.
     used: Option<SocketAddr>,
-    /// The addresses that are tried after the others: why, and since when.
+    /// The deprioritised addresses, each with the reason and start time.
     behind: BTreeMap<SocketAddr, (Why, Instant)>,
 }
 
-/// In the order in which such addresses are tried.
+/// The reason why an address is deprioritised. Variants are in the order in which such addresses
+/// are tried.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Why {
     PassedOver,
     Failed,
 }
 
-/// Keeps what the resolver said. Returns each address once.
+/// Caches a resolver response and returns its addresses without duplicates.
 pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut addresses = Vec::new();
     for address in in_turns(found) {
@@ -54,7 +57,8 @@ pub(crate) fn resolved(authority: &str, found: Vec<SocketAddr>) -> Vec<SocketAdd
     addresses
 }
 
-/// IPv6 and IPv4 in turn, beginning as the resolver does (RFC 8305, section 4).
+/// Interleaves IPv6 and IPv4 addresses, starting with the family of the first (RFC 8305, section
+/// 4).
 fn in_turns(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let first_is_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (first, second): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_ipv6() == first_is_v6);
@@ -62,12 +66,12 @@ fn in_turns(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     turns.flatten().copied().collect()
 }
 
-/// What the resolver said last; empty if it never answered.
+/// Returns the cached addresses, or an empty list if the name never resolved.
 pub(crate) fn addresses(authority: &str) -> Vec<SocketAddr> {
     NAMES.lock().get(authority).map(|name| name.addresses.clone()).unwrap_or_default()
 }
 
-/// The order in which they are tried.
+/// Sorts `addresses` so that deprioritised ones come last.
 pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     if let Some(name) = NAMES.lock().get(authority) {
         addresses.sort_by_key(|address| name.behind.get(address).copied());
@@ -75,12 +79,12 @@ pub(crate) fn in_order(authority: &str, mut addresses: Vec<SocketAddr>) -> Vec<S
     addresses
 }
 
-/// Keeps how a race ended. Returns the addresses that were not known to fail.
+/// Records the result of a race. Returns the addresses that newly failed.
 pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketAddr, Fault)]) -> Vec<SocketAddr> {
     let mut names = NAMES.lock();
     let Some(name) = names.get_mut(authority) else { return Vec::new() };
     name.used = used;
-    // If none works, that says nothing about which one is better.
+    // If all addresses failed, there is no reason to prefer any of them.
     let Some(used) = used else { return Vec::new() };
     name.behind.remove(&used);
     let now = Instant::now();
@@ -89,8 +93,8 @@ pub(crate) fn note(authority: &str, used: Option<SocketAddr>, faults: &[(SocketA
     faults.iter().map(|(address, _)| *address).filter(is_news).collect()
 }
 
-/// The last connection to `HOST:PORT` was made, but its server was of no use. Next time the other
-/// addresses of that name come first, unless they have failed.
+/// Deprioritises the address last used for `HOST:PORT`. Call this when the connection succeeded but
+/// the server was unusable. The next attempt prefers the other addresses, unless they have failed.
 pub fn pass_over(authority: &str) {
     if let Some(name) = NAMES.lock().get_mut(authority)
         && let Some(used) = name.used.take()

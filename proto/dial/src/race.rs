@@ -1,4 +1,4 @@
-//! Attempts at the addresses of one name, side by side (RFC 8305, section 5).
+//! Concurrent connection attempts to the addresses of one name (RFC 8305, section 5).
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,16 +12,16 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::Fault;
 
-/// The time between two attempts that RFC 8305 recommends.
+/// The delay between attempts, as recommended by RFC 8305.
 const DELAY: Duration = Duration::from_millis(250);
-/// A handshake has this long before the next address is tried too. It is longer than [`DELAY`], so
-/// that busy servers do not get each handshake twice.
+/// How long a handshake may take before the next address is also tried. Longer than [`DELAY`], so
+/// that busy servers do not receive duplicate handshakes.
 const HANDSHAKE_DELAY: Duration = Duration::from_secs(2);
 
-/// What is done on a new TCP connection before it counts as working.
+/// The handshake that must succeed on a new TCP connection before it is used.
 pub(crate) type Handshake<'a, S> = &'a (dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<S>> + Sync);
 
-/// How far an attempt has come.
+/// The progress of one attempt.
 enum Step<S> {
     Connected(TcpStream),
     Done(S),
@@ -31,7 +31,7 @@ enum Step<S> {
 pub(crate) struct Race<'a, S> {
     addresses: Vec<SocketAddr>,
     handshake: Handshake<'a, S>,
-    /// For each attempt that was begun: its fault, if the race ended now.
+    /// The fault to report for each started attempt if the race ends now.
     faults: Vec<(SocketAddr, Fault)>,
     running: FuturesUnordered<BoxFuture<'a, (usize, Step<S>)>>,
 }
@@ -41,8 +41,8 @@ impl<'a, S: Send + 'a> Race<'a, S> {
         Self { addresses, handshake, faults: Vec::new(), running: FuturesUnordered::new() }
     }
 
-    /// The first connection that works, and the faults of the addresses before it. Without one, the
-    /// faults of all.
+    /// Returns the first successful connection and the faults of the addresses before it. If none
+    /// succeeds, returns the faults of all addresses.
     pub(crate) async fn run(mut self, deadline: Instant) -> (Option<(SocketAddr, S)>, Vec<(SocketAddr, Fault)>) {
         let mut next = Instant::now();
         loop {
@@ -90,8 +90,8 @@ impl<'a, S: Send + 'a> Race<'a, S> {
         self.running.push(attempt.boxed());
     }
 
-    /// When the next attempt begins: after `delay`, or sooner if otherwise the last address would
-    /// have no time left.
+    /// Returns the start time of the next attempt: after `delay`, or earlier if needed to try every
+    /// address before `deadline`.
     fn after(&self, delay: Duration, deadline: Instant) -> Instant {
         let (now, waiting) = (Instant::now(), self.addresses.len() - self.faults.len());
         let shares = u32::try_from(waiting + 2).unwrap_or(u32::MAX);

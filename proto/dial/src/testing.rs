@@ -1,4 +1,4 @@
-//! Names with addresses of a test's choice, and addresses at which packets vanish. Neither needs
+//! Test helpers for overriding DNS and for creating addresses that drop packets. Neither needs
 //! root.
 
 use std::collections::BTreeMap;
@@ -9,13 +9,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpSocket};
 
-/// A connection on loopback is made within its system call, unless its first packet is dropped.
+/// The timeout after which a SYN counts as dropped. Otherwise a loopback connection completes
+/// within the system call.
 const DROPPED_AFTER: Duration = Duration::from_millis(50);
 
 static NAMES: Mutex<BTreeMap<String, Vec<SocketAddr>>> = Mutex::new(BTreeMap::new());
 
-/// Lets `HOST:PORT` resolve to these addresses in this process. With none, the system's resolver is
-/// asked again.
+/// Overrides the addresses of `HOST:PORT` in this process. An empty list restores the system
+/// resolver.
 pub fn name(authority: &str, addresses: &[SocketAddr]) {
     NAMES.lock().insert(authority.to_owned(), addresses.to_vec());
 }
@@ -24,7 +25,8 @@ pub(crate) fn addresses_of(authority: &str) -> Option<Vec<SocketAddr>> {
     NAMES.lock().get(authority).filter(|addresses| !addresses.is_empty()).cloned()
 }
 
-/// An address that answers no packet: Linux drops them while a listener's queue is full.
+/// An address that drops connection attempts. It relies on Linux dropping SYN packets while a
+/// listener's backlog is full.
 #[derive(Debug)]
 pub struct BlackHole {
     /// The address to which connections hang.
@@ -33,10 +35,10 @@ pub struct BlackHole {
 }
 
 impl BlackHole {
-    /// Makes one, inside a tokio runtime. Port 0 takes a free one.
+    /// Creates a black hole at `address`. Port 0 picks a free port. Requires a Tokio runtime.
     ///
     /// # Errors
-    /// If the address can't be bound.
+    /// Fails if the address cannot be bound.
     pub fn at(address: SocketAddr) -> io::Result<Self> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
@@ -46,7 +48,7 @@ impl BlackHole {
         loop {
             match TcpStream::connect_timeout(&address, DROPPED_AFTER) {
                 Ok(stream) => queue.push(stream),
-                // Linux queues one connection more than it was asked to.
+                // Linux queues one connection more than the requested backlog.
                 Err(error) if error.kind() == ErrorKind::TimedOut && queue.len() < 2 => {}
                 Err(error) if error.kind() == ErrorKind::TimedOut => {
                     return Ok(Self { address, _held: (listener, queue) });

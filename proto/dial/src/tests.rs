@@ -1,4 +1,4 @@
-//! Real sockets on loopback: each way in which an address fails, alone and beside one that works.
+//! Tests each failure mode with real loopback sockets, both alone and next to a working address.
 
 use std::any::Any;
 use std::sync::{Arc, LazyLock};
@@ -12,9 +12,9 @@ use tokio_rustls::TlsAcceptor;
 use super::testing::{BlackHole, name};
 use super::*;
 
-/// For what must succeed, also on a busy machine.
+/// The timeout for calls that must succeed, even on a busy machine.
 const LONG: Duration = Duration::from_secs(60);
-/// For what must run out of time.
+/// The timeout for calls that are expected to time out.
 const SHORT: Duration = Duration::from_secs(1);
 
 type Identity = (CertificateDer<'static>, PrivateKeyDer<'static>);
@@ -30,7 +30,7 @@ fn any_port() -> SocketAddr {
     ([127, 0, 0, 1], 0).into()
 }
 
-/// What is at an address.
+/// The behaviour of a simulated peer.
 #[derive(Clone, Copy, Debug)]
 enum There {
     Server,
@@ -54,7 +54,7 @@ const BAD: [(There, &str); 7] = [
 ];
 
 impl There {
-    /// Its address, and what keeps that.
+    /// Starts the peer. Returns its address and a guard that keeps the address bound.
     async fn start(self) -> (SocketAddr, Box<dyn Any>) {
         match self {
             Self::BlackHole => {
@@ -99,7 +99,7 @@ impl There {
     }
 }
 
-/// The address at which the connection was made.
+/// Connects with TLS and returns the address that was used.
 async fn call(authority: &str, within: Duration) -> Result<SocketAddr, Error> {
     let mut roots = RootCertStore::empty();
     roots.add(TRUSTED.0.clone()).unwrap();
@@ -117,7 +117,7 @@ fn order(authority: &str) -> Vec<SocketAddr> {
 }
 
 #[tokio::test]
-async fn each_way_to_fail_has_a_sentence_of_its_own() {
+async fn each_failure_mode_has_distinct_message() {
     for (there, words) in BAD {
         let (address, _kept) = there.start().await;
         let within = if matches!(there, There::BlackHole | There::Mute) { SHORT } else { LONG };
@@ -125,7 +125,7 @@ async fn each_way_to_fail_has_a_sentence_of_its_own() {
         let fitting: Vec<&str> = BAD.iter().map(|(_, words)| *words).filter(|words| said.contains(words)).collect();
         assert_eq!(fitting, [words], "{there:?}: {said}");
     }
-    // TCP has no route to a multicast address, and no resolver takes a label of 64 characters.
+    // TCP has no route to a multicast address, and resolvers reject a label of 64 characters.
     let said = call("224.0.0.1:1", LONG).await.unwrap_err().to_string();
     assert!(said.starts_with("no route"), "{said}");
     let said = call(&format!("{}:1", "x".repeat(64)), LONG).await.unwrap_err().to_string();
@@ -133,7 +133,7 @@ async fn each_way_to_fail_has_a_sentence_of_its_own() {
 }
 
 #[tokio::test]
-async fn whatever_is_wrong_with_the_first_address_the_second_is_used_and_comes_first_from_then_on() {
+async fn failed_address_is_skipped_and_deprioritised() {
     let (good, _kept) = There::Server.start().await;
     for (there, _) in BAD {
         let ((bad, _kept), authority) = (there.start().await, format!("{there:?}.test:1"));
@@ -144,7 +144,7 @@ async fn whatever_is_wrong_with_the_first_address_the_second_is_used_and_comes_f
 }
 
 #[tokio::test]
-async fn the_last_of_many_addresses_has_its_turn_within_the_time() {
+async fn all_addresses_are_tried_before_deadline() {
     let holes: Vec<BlackHole> = (0..8).map(|_| BlackHole::at(any_port()).unwrap()).collect();
     name("many.test:1", &holes.iter().map(|hole| hole.address).collect::<Vec<_>>());
     assert_eq!(tcp("many.test:1", SHORT).await.unwrap_err().faults.len(), 8);
@@ -152,7 +152,7 @@ async fn the_last_of_many_addresses_has_its_turn_within_the_time() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn if_no_address_works_each_is_named_and_a_rejected_certificate_is_the_source() {
+async fn error_lists_all_addresses_with_certificate_error_as_source() {
     let ((hole, _kept), (stranger, _too)) = (There::BlackHole.start().await, There::Stranger.start().await);
     name("none.test:1", &[hole, stranger, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);
     let error = call("none.test:1", 3 * SHORT).await.unwrap_err();
@@ -163,7 +163,7 @@ async fn if_no_address_works_each_is_named_and_a_rejected_certificate_is_the_sou
 }
 
 #[tokio::test]
-async fn a_server_that_was_of_no_use_comes_after_the_others_but_before_the_dead() {
+async fn deprioritised_address_sorts_between_healthy_and_failed() {
     let ((dead, _kept), (one, _), (two, _)) =
         (There::Nothing.start().await, There::Server.start().await, There::Server.start().await);
     name("three.test:1", &[dead, one, two]);
@@ -173,7 +173,7 @@ async fn a_server_that_was_of_no_use_comes_after_the_others_but_before_the_dead(
 }
 
 #[tokio::test]
-async fn while_a_name_does_not_resolve_its_last_addresses_are_used() {
+async fn cached_addresses_are_used_when_dns_fails() {
     let ((good, _), authority) = (There::Server.start().await, format!("{}:1", "y".repeat(64)));
     name(&authority, &[good]);
     assert_eq!(call(&authority, LONG).await.unwrap(), good);
@@ -183,7 +183,7 @@ async fn while_a_name_does_not_resolve_its_last_addresses_are_used() {
 }
 
 #[test]
-fn the_two_families_take_turns_and_no_address_is_tried_twice() {
+fn addresses_are_interleaved_by_family_and_deduplicated() {
     let all = |text: &str| text.split(' ').map(|host| authority(host, 1).parse().unwrap()).collect::<Vec<SocketAddr>>();
     let found = all("::1 ::2 ::3 ::3 10.0.0.1 10.0.0.2");
     assert_eq!(memory::resolved("turns.test:1", found), all("::1 10.0.0.1 ::2 10.0.0.2 ::3"));

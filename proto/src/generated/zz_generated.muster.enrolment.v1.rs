@@ -33,143 +33,142 @@ pub mod enrol_response {
         Refused(super::Refused),
     }
 }
-/// The first message of the agent.
+/// The agent's first message.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Hello {
-    /// SemVer of the agent.
+    /// The agent's semantic version.
     #[prost(string, tag = "1")]
     pub agent_version: ::prost::alloc::string::String,
-    /// Version of this conversation; 1.
+    /// The version of the enrolment protocol, currently 1.
     #[prost(uint32, tag = "2")]
     pub protocol: u32,
 }
-/// What the agent must sign, valid on this stream only and for 60 s.
+/// The challenge that the agent must sign. It is valid for 60 seconds and on this stream only.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Challenge {
-    /// 32 bytes that nobody can foresee.
+    /// 32 unpredictable bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub nonce: ::prost::alloc::vec::Vec<u8>,
-    /// Id of the fleet that asks.
+    /// The ID of the server's fleet.
     #[prost(string, tag = "2")]
     pub fleet: ::prost::alloc::string::String,
 }
-/// The signed statement and, beside it, that its maker holds a token.
+/// The signed statement, and optionally a proof that the sender holds a token.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct Proof {
-    /// A serialized Statement; the signature covers exactly these bytes.
+    /// A serialized Statement. The signature covers exactly these bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub statement: ::prost::alloc::vec::Vec<u8>,
-    /// ECDSA P-256 with SHA-256 (ASN.1) over "muster/enrolment/v1\0" and the statement, by the key of
-    /// the CSR.
+    /// An ECDSA P-256 SHA-256 signature (ASN.1) over "muster/enrolment/v1\0" and the statement, made
+    /// with the CSR's key.
     #[prost(bytes = "vec", tag = "2")]
     pub signature: ::prost::alloc::vec::Vec<u8>,
-    /// Absent without a token.
+    /// Absent if the sender has no token.
     #[prost(message, optional, tag = "3")]
     pub token: ::core::option::Option<TokenProof>,
 }
-/// The sender holds a token. The token itself stays with its holder: it is an Ed25519 key, whose
-/// seed is the SHA-256 of "muster/token/v1\0" and its text.
+/// Proof of possession of a token, which is itself never sent. The token is used as an Ed25519 key
+/// whose seed is the SHA-256 of "muster/token/v1\0" and the token text.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TokenProof {
-    /// The public part of the token; empty if what the sender was given is malformed.
+    /// The public token ID. Empty if the sender's token is malformed.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
-    /// 32 bytes, of which the fleet keeps the SHA-256.
+    /// The 32-byte public key. The fleet stores its SHA-256.
     #[prost(bytes = "vec", tag = "2")]
     pub public_key: ::prost::alloc::vec::Vec<u8>,
-    /// Over the same bytes as the signature of the statement.
+    /// A signature over the same bytes as Proof.signature.
     #[prost(bytes = "vec", tag = "3")]
     pub signature: ::prost::alloc::vec::Vec<u8>,
 }
-/// What a machine states about itself under its own key.
+/// The data that a machine signs with its identity key.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Statement {
     #[prost(bytes = "vec", tag = "1")]
     pub nonce: ::prost::alloc::vec::Vec<u8>,
     #[prost(string, tag = "2")]
     pub fleet: ::prost::alloc::string::String,
-    /// PKCS#10, DER, for the identity key.
+    /// A DER-encoded PKCS#10 request for the identity key.
     #[prost(bytes = "vec", tag = "3")]
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
-    /// HPKE public key (DHKEM X25519) to which secrets for this node are sealed.
+    /// The HPKE public key (DHKEM X25519) to which secrets for this node are encrypted.
     #[prost(bytes = "vec", tag = "4")]
     pub sealing_public_key: ::prost::alloc::vec::Vec<u8>,
     #[prost(message, optional, tag = "5")]
     pub facts: ::core::option::Option<crate::FactsJson>,
-    /// The last certificate that a fleet issued for this key, DER; empty if none did. A fleet that has
-    /// forgotten it learns so that its data was put back.
+    /// The most recent DER certificate issued for this key, or empty if there is none. If the fleet
+    /// has no record of it, the fleet's data was rolled back.
     #[prost(bytes = "vec", tag = "6")]
     pub certificate: ::prost::alloc::vec::Vec<u8>,
-    /// Absent if the machine has none. It stands inside the statement, so that nobody on the way can
-    /// add, change or remove it.
+    /// The device key proof. Absent if the machine has no device key. It is part of the signed
+    /// statement so that it cannot be added, changed or removed in transit.
     #[prost(message, optional, tag = "7")]
     pub lasting_key: ::core::option::Option<LastingKeyProof>,
 }
-/// A key that outlives the power has signed the machine's other keys. proto/trust/src/lasting.rs
-/// says which bytes it signs.
+/// A signature over the machine's other keys by its device key, which survives power loss.
+/// proto/trust/src/lasting.rs defines the signed bytes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LastingKeyProof {
-    /// P-256, an uncompressed point of 65 bytes.
+    /// The P-256 public key, as an uncompressed point of 65 bytes.
     #[prost(bytes = "vec", tag = "1")]
     pub public_key: ::prost::alloc::vec::Vec<u8>,
-    /// ECDSA with SHA-256: r and s, 32 bytes each.
+    /// The ECDSA SHA-256 signature: r and s, 32 bytes each.
     #[prost(bytes = "vec", tag = "2")]
     pub signature: ::prost::alloc::vec::Vec<u8>,
-    /// The key is in a variable of the firmware, and not in a TPM. This is a claim.
+    /// Whether the key is stored in a firmware variable instead of a TPM. This is unverified.
     #[prost(bool, tag = "3")]
     pub in_firmware: bool,
 }
-/// The machine is in the queue; an operator decides.
+/// The machine is waiting for a user's approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Pending {
     #[prost(string, tag = "1")]
     pub node_id: ::prost::alloc::string::String,
-    /// SHA-256 of the identity key's SPKI, "sha256:<hex>": what the operator compares with the
-    /// console.
+    /// The SHA-256 of the identity key's SPKI, as `sha256:HEX`. The approver compares it with the
+    /// machine's console.
     #[prost(string, tag = "2")]
     pub key_fingerprint: ::prost::alloc::string::String,
-    /// A sentence: what is waited for and which command moves it on.
+    /// A message that describes what the machine is waiting for and which command to run.
     #[prost(string, tag = "3")]
     pub message: ::prost::alloc::string::String,
 }
-/// The node's certificate and where to go with it.
+/// The node's certificate and the URLs of the servers.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Issued {
     #[prost(string, tag = "1")]
     pub node_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub fleet: ::prost::alloc::string::String,
-    /// DER, leaf first, then the node intermediate.
+    /// The DER certificates: the leaf, then the node intermediate CA.
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub certificate_chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
-    /// DER of the fleet root, which hashes to the pin the agent was given.
+    /// The fleet's root CA certificate in DER, which matches the agent's pin.
     #[prost(bytes = "vec", tag = "4")]
     pub fleet_root: ::prost::alloc::vec::Vec<u8>,
-    /// https URLs of node listeners (9444).
+    /// The HTTPS URLs of the node listeners (port 9444).
     #[prost(string, repeated, tag = "5")]
     pub node_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Generation of this identity; 1 after enrolment, one more with each renewal.
+    /// The generation of this identity. It starts at 1 and increases with each renewal.
     #[prost(uint64, tag = "6")]
     pub generation: u64,
-    /// https URLs of enrolment listeners (9443), where an agent asks that reaches no node listener any
-    /// more.
+    /// The HTTPS URLs of the enrolment listeners (port 9443). The agent falls back to them if no node
+    /// listener is reachable.
     #[prost(string, repeated, tag = "7")]
     pub enrolment_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// DER of the fleet root before, while the fleet's authorities are exchanged and its pin counts,
-    /// too.
+    /// The previous root CA certificate in DER, during a CA rotation while its pin is still valid.
     #[prost(bytes = "vec", tag = "8")]
     pub former_root: ::prost::alloc::vec::Vec<u8>,
 }
-/// The end of the conversation without a certificate.
+/// Ends the enrolment without a certificate.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Refused {
     #[prost(enumeration = "refused::Reason", tag = "1")]
     pub reason: i32,
-    /// A sentence that names the thing and the fix.
+    /// A description of the problem and how to fix it.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
-    /// The agent may try again later with the same keys.
+    /// Whether the agent may retry later with the same keys.
     #[prost(bool, tag = "3")]
     pub retryable: bool,
 }
@@ -189,7 +188,7 @@ pub mod refused {
     #[repr(i32)]
     pub enum Reason {
         Unspecified = 0,
-        /// None of those below; the message says what.
+        /// A reason not listed below. See the message.
         Other = 1,
         TokenUnknown = 2,
         TokenExpired = 3,
@@ -209,9 +208,9 @@ pub mod refused {
         NotFound = 17,
         Exists = 18,
         Unavailable = 19,
-        /// Come again at once, to show that the machine is still there.
+        /// A liveness probe. The agent should reconnect immediately.
         Probe = 20,
-        /// Only for a server that asks to join.
+        /// This and the following reasons apply only to joining servers.
         ServerTokenUnknown = 21,
         ServerTokenExpired = 22,
         ServerTokenSpent = 23,
@@ -312,61 +311,61 @@ pub mod join_server_response {
         Refused(super::Refused),
     }
 }
-/// What a server states about itself under its own key.
+/// The data that a joining server signs with its identity key.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ServerStatement {
     #[prost(bytes = "vec", tag = "1")]
     pub nonce: ::prost::alloc::vec::Vec<u8>,
     #[prost(string, tag = "2")]
     pub fleet: ::prost::alloc::string::String,
-    /// PKCS#10, DER, for the identity key; names nobody.
+    /// A DER-encoded PKCS#10 request for the identity key, with an empty subject.
     #[prost(bytes = "vec", tag = "3")]
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
-    /// HPKE public key (DHKEM X25519) to which the fleet's data keys are sealed when it becomes a
-    /// voter.
+    /// The HPKE public key (DHKEM X25519) to which the fleet's data keys are encrypted when the server
+    /// becomes a voter.
     #[prost(bytes = "vec", tag = "4")]
     pub sealing_public_key: ::prost::alloc::vec::Vec<u8>,
-    /// host:port of its peer listener.
+    /// The host:port of the server's peer listener.
     #[prost(string, tag = "5")]
     pub peer_address: ::prost::alloc::string::String,
-    /// https URLs of its other listeners.
+    /// The HTTPS URLs of the server's enrolment listener. The next 2 fields cover its other listeners.
     #[prost(string, repeated, tag = "6")]
     pub enrolment_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "7")]
     pub node_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "8")]
     pub operator_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Of its program.
+    /// The version of the server's binary.
     #[prost(string, tag = "9")]
     pub version: ::prost::alloc::string::String,
-    /// Newest version of the replicated state that its program knows.
+    /// The newest state version that the server's binary supports.
     #[prost(uint32, tag = "10")]
     pub knows_state: u32,
 }
-/// The server has its number; an operator decides.
+/// The server has been assigned an ID and is waiting for a user's approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ServerPending {
     #[prost(uint64, tag = "1")]
     pub server_id: u64,
-    /// SHA-256 of the identity key's SPKI, "sha256:<hex>": what the operator compares with what the
-    /// server prints.
+    /// The SHA-256 of the identity key's SPKI, as `sha256:HEX`. The approver compares it with the
+    /// server's output.
     #[prost(string, tag = "2")]
     pub key_fingerprint: ::prost::alloc::string::String,
 }
-/// What a server needs to run as a member. Nothing in it is secret.
+/// The data that a server needs to run as a member. It contains no secrets.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ServerAdmitted {
     #[prost(uint64, tag = "1")]
     pub server_id: u64,
     #[prost(string, tag = "2")]
     pub fleet: ::prost::alloc::string::String,
-    /// DER: leaf, server intermediate, fleet root.
+    /// The DER certificates: the leaf, the server intermediate CA and the fleet's root CA.
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub certificate_chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
-    /// DER of the fleet root, which hashes to the pin the server was given.
+    /// The fleet's root CA certificate in DER, which matches the server's pin.
     #[prost(bytes = "vec", tag = "4")]
     pub fleet_root: ::prost::alloc::vec::Vec<u8>,
-    /// DER of the intermediates by role: server, node, operator.
+    /// The intermediate CA certificates in DER, keyed by role: server, node or operator.
     #[prost(btree_map = "string, bytes", tag = "5")]
     pub intermediates: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
@@ -380,50 +379,52 @@ pub struct ServerAdmitted {
 pub struct KnownServer {
     #[prost(uint64, tag = "1")]
     pub id: u64,
-    /// host:port of its peer listener.
+    /// The host:port of the server's peer listener.
     #[prost(string, tag = "2")]
     pub peer_address: ::prost::alloc::string::String,
-    /// https URLs of its enrolment listener.
+    /// The HTTPS URLs of the server's enrolment listener.
     #[prost(string, repeated, tag = "3")]
     pub enrolment_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// Where a node is on its way into its cluster, in the order in which it gets there. The values are
-/// named as people read them, here and in other enums: JSON and tables show these very words.
+/// The lifecycle phase of a node, in the order in which phases are reached. As in the other enums,
+/// the value names appear verbatim in JSON and tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Phase {
     Unspecified = 0,
-    /// Seen, not yet decided upon.
+    /// The machine has been seen, and no decision has been made yet.
     Discovered = 1,
-    /// An operator must approve it.
+    /// The machine is waiting for a user's approval.
     PendingApproval = 2,
-    /// An operator said no.
+    /// A user denied the machine.
     Denied = 3,
-    /// Admitted; its agent has not yet attached.
+    /// The machine is admitted, and its agent has not connected yet.
     Approved = 4,
-    /// Its preflight report is being judged or holds it back.
+    /// The preflight report is being evaluated or blocks the join.
     Preflight = 5,
-    /// Its cluster has no control plane yet.
+    /// The cluster has no control plane yet.
     WaitingForInit = 6,
-    /// It is the first control plane and runs `kubeadm init`.
+    /// The node is running `kubeadm init` as the first control plane node.
     Initialising = 7,
-    /// Its bootstrap token is not in the cluster yet, or its join is held back.
+    /// The node's bootstrap token is not in the cluster yet, or its join is blocked.
     WaitingForToken = 8,
-    /// It lays down certificates and manifests and starts its kubelet (control planes).
+    /// The control plane node is writing certificates and manifests and starting its kubelet.
     Preparing = 9,
-    /// It waits for its turn to join etcd.
+    /// The node is waiting for its turn to join etcd.
     WaitingForEtcdPermit = 10,
-    /// It runs the `etcd-join` phase of kubeadm, until its etcd member votes.
+    /// The node is running kubeadm's `etcd-join` phase, until its etcd member becomes a voter.
     JoiningEtcd = 11,
-    /// It runs `kubeadm join`, or the last part of it.
+    /// The node is running `kubeadm join`, or its final phases.
     Joining = 12,
-    /// Joined; its Node is not Ready yet.
+    /// The node has joined and is not Ready yet.
     WaitingForNodeReady = 13,
-    /// Its Node is Ready.
+    /// The Kubernetes Node is Ready.
     Ready = 14,
-    /// A step failed; see its cause, rule and time of the next attempt.
+    /// A step failed. The node's failure details give the cause, the retry policy and the time of the
+    /// next attempt.
     Failed = 15,
-    /// Two keys claimed to be it, or an operator locked it: it is told nothing.
+    /// The node was locked by a user, or because 2 keys claimed its identity. It receives no
+    /// instructions.
     Locked = 16,
 }
 impl Phase {
@@ -567,10 +568,9 @@ pub mod enrolment_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// One conversation: hello, challenge, proof, then the decision on the same stream. The server may
-        /// send Pending several times while an operator decides; the agent just waits. A machine that is a
-        /// node already proves its key here to get a certificate in place of one that has run out, and to
-        /// hear where node listeners are.
+        /// Enrols a machine. The stream carries Hello, Challenge, Proof and then the decision. The server
+        /// may send Pending repeatedly while it waits for a user's approval. An enrolled node also uses
+        /// this call to replace an expired certificate and to discover the node listeners.
         pub async fn enrol(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::EnrolRequest>,
@@ -597,10 +597,10 @@ pub mod enrolment_service_client {
                 );
             self.inner.streaming(req, path, codec).await
         }
-        /// The same conversation for a server that asks to join the fleet's servers: the statement is a
-        /// ServerStatement, the token one for servers, the domain of the signature
-        /// "muster/server-join/v1\0". The same keys get the same answer again, without a token too; a
-        /// member whose certificate is past two thirds of its life gets a new one so.
+        /// Enrols a server that requests to join the fleet. The exchange is the same as for Enrol, but
+        /// with a ServerStatement, a server token and the signature domain "muster/server-join/v1\0". The
+        /// call is idempotent for the same keys, even without a token. A member also uses it to renew its
+        /// certificate after two thirds of its lifetime.
         pub async fn join_server(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::EnrolRequest>,
@@ -648,10 +648,9 @@ pub mod enrolment_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// One conversation: hello, challenge, proof, then the decision on the same stream. The server may
-        /// send Pending several times while an operator decides; the agent just waits. A machine that is a
-        /// node already proves its key here to get a certificate in place of one that has run out, and to
-        /// hear where node listeners are.
+        /// Enrols a machine. The stream carries Hello, Challenge, Proof and then the decision. The server
+        /// may send Pending repeatedly while it waits for a user's approval. An enrolled node also uses
+        /// this call to replace an expired certificate and to discover the node listeners.
         async fn enrol(
             &self,
             request: tonic::Request<tonic::Streaming<super::EnrolRequest>>,
@@ -662,10 +661,10 @@ pub mod enrolment_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// The same conversation for a server that asks to join the fleet's servers: the statement is a
-        /// ServerStatement, the token one for servers, the domain of the signature
-        /// "muster/server-join/v1\0". The same keys get the same answer again, without a token too; a
-        /// member whose certificate is past two thirds of its life gets a new one so.
+        /// Enrols a server that requests to join the fleet. The exchange is the same as for Enrol, but
+        /// with a ServerStatement, a server token and the signature domain "muster/server-join/v1\0". The
+        /// call is idempotent for the same keys, even without a token. A member also uses it to renew its
+        /// certificate after two thirds of its lifetime.
         async fn join_server(
             &self,
             request: tonic::Request<tonic::Streaming<super::EnrolRequest>>,

@@ -12,47 +12,49 @@ pub struct TunnelRequest {
 pub struct Question {
     #[prost(message, optional, tag = "1")]
     pub envelope: ::core::option::Option<Envelope>,
-    /// What is asked, as JSON.
+    /// The request as JSON.
     #[prost(bytes = "vec", tag = "2")]
     pub json: ::prost::alloc::vec::Vec<u8>,
-    /// What is large or stored as bytes: entries, commands, pieces of a snapshot.
+    /// Large or binary data: log entries, commands or snapshot chunks.
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub attachments: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct Answer {
-    /// As JSON; its form depends on the question.
+    /// The response as JSON. Its schema depends on the request.
     #[prost(bytes = "vec", tag = "1")]
     pub json: ::prost::alloc::vec::Vec<u8>,
 }
-/// On every question. The certificate has proved the sender; these say which server was meant, so
-/// that a wrong address, a restored machine or another fleet is noticed and not served.
+/// The header of every request. TLS authenticates the sender. The envelope also identifies the
+/// intended recipient, so that a wrong address, a restored machine or another fleet is detected and
+/// rejected.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Envelope {
-    /// Fleet id.
+    /// The fleet ID.
     #[prost(string, tag = "1")]
     pub fleet: ::prost::alloc::string::String,
-    /// The sender's id; must be that of its certificate.
+    /// The sender's ID, which must match its certificate.
     #[prost(uint64, tag = "2")]
     pub from: u64,
-    /// The id of the server that is meant.
+    /// The ID of the intended recipient.
     #[prost(uint64, tag = "3")]
     pub to: u64,
-    /// The sender's start, and where its own listener for peers is reached. It may have moved since
-    /// the log was told.
+    /// Identifies the sender's process. `address` is its current peer address, which may be newer than
+    /// the one in the log.
     #[prost(message, optional, tag = "4")]
     pub start: ::core::option::Option<Start>,
     #[prost(string, tag = "5")]
     pub address: ::prost::alloc::string::String,
 }
-/// One start of a server. Two processes on copies of one disk have different ones.
+/// Identifies one run of a server. Processes started from copies of the same disk have different
+/// values.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Start {
-    /// Counts the starts of the data directory.
+    /// The number of starts with this data directory.
     #[prost(uint64, tag = "1")]
     pub generation: u64,
-    /// Random.
+    /// A random number chosen at startup.
     #[prost(fixed64, tag = "2")]
     pub number: u64,
 }
@@ -147,7 +149,7 @@ pub mod peer_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// One question.
+        /// Sends a single request.
         pub async fn ask(
             &mut self,
             request: impl tonic::IntoRequest<super::Question>,
@@ -169,7 +171,7 @@ pub mod peer_service_client {
                 .insert(GrpcMethod::new("muster.internal.raft.v1.PeerService", "Ask"));
             self.inner.unary(req, path, codec).await
         }
-        /// Questions one after the other, each answered before the next one is sent.
+        /// Sends a sequence of requests. Each is answered before the next is sent.
         pub async fn converse(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::Question>,
@@ -245,7 +247,7 @@ pub mod peer_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PeerServiceServer.
     #[async_trait]
     pub trait PeerService: std::marker::Send + std::marker::Sync + 'static {
-        /// One question.
+        /// Sends a single request.
         async fn ask(
             &self,
             request: tonic::Request<super::Question>,
@@ -256,7 +258,7 @@ pub mod peer_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Questions one after the other, each answered before the next one is sent.
+        /// Sends a sequence of requests. Each is answered before the next is sent.
         async fn converse(
             &self,
             request: tonic::Request<tonic::Streaming<super::Question>>,

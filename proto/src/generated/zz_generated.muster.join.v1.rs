@@ -20,7 +20,7 @@ pub mod tunnel_frame {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TunnelOpened {
-    /// Why the agent could not connect to the target; empty on success.
+    /// The reason why the agent could not connect to the target. Empty on success.
     #[prost(string, tag = "1")]
     pub error: ::prost::alloc::string::String,
 }
@@ -42,22 +42,22 @@ pub mod agent_message {
         /// Fresh preflight results, sent when they change.
         #[prost(message, tag = "4")]
         Preflight(crate::PreflightJson),
-        /// The answer to a probe, at once.
+        /// The immediate response to a probe.
         #[prost(message, tag = "5")]
         Probe(super::Probe),
-        /// The last message of an agent that ends on purpose. The server ends the stream.
+        /// The agent's last message before a graceful exit. The server then closes the stream.
         #[prost(message, tag = "6")]
         Goodbye(super::Goodbye),
-        /// The machine's clock, in milliseconds since the Unix epoch. A control plane sends it every few
-        /// seconds, so that the server notices a jump of either clock.
+        /// The machine's clock, in milliseconds since the Unix epoch. Control plane nodes send it every
+        /// few seconds, so that the server can detect a jump of either clock.
         #[prost(uint64, tag = "60")]
         ClockUnixMs(u64),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Goodbye {
-    /// The agent was started only to join its machine (--once), and has done that. Otherwise it was
-    /// told to stop.
+    /// True if the agent was started with --once and has completed the join. False if it was asked to
+    /// stop.
     #[prost(bool, tag = "1")]
     pub finished: bool,
 }
@@ -74,7 +74,7 @@ pub mod server_message {
         Instruction(super::Instruction),
         #[prost(message, tag = "2")]
         Ack(super::ReportAck),
-        /// Sent at the start: the server's time, for the clock offset, and where other servers are.
+        /// The first message, with the server's time and the URLs of the other servers.
         #[prost(message, tag = "3")]
         Welcome(super::Welcome),
         #[prost(message, tag = "5")]
@@ -85,129 +85,136 @@ pub mod server_message {
         LogPosition(::prost::alloc::vec::Vec<u8>),
     }
 }
-/// "Are you still there?", and the answer. Asked when another machine shows this one's marks.
-/// Without an answer the stream is ended, and to attach again is an answer too.
+/// A liveness probe, and its response. The server sends it when another machine reports the same
+/// hardware identifiers. It closes the stream if there is no response. Reconnecting also counts as a
+/// response.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Probe {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Hello {
     #[prost(string, tag = "1")]
     pub agent_version: ::prost::alloc::string::String,
-    /// /proc/sys/kernel/random/boot_id.
+    /// The content of /proc/sys/kernel/random/boot_id.
     #[prost(string, tag = "2")]
     pub boot_id: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "3")]
     pub facts: ::core::option::Option<crate::FactsJson>,
     #[prost(message, optional, tag = "4")]
     pub preflight: ::core::option::Option<crate::PreflightJson>,
-    /// Generation of the certificate in use.
+    /// The generation of the certificate in use.
     #[prost(uint64, tag = "5")]
     pub generation: u64,
-    /// The kubeadm executor of this agent is a rehearsal; shown wherever its result is.
+    /// Whether the agent only simulates kubeadm. This is shown with all of its results.
     #[prost(bool, tag = "6")]
     pub rehearsed: bool,
-    /// Made up by each start of the agent. One that another took the place of comes again only if two
-    /// agents hold one key.
+    /// A random value chosen at each start of the agent. If a superseded instance reconnects, 2 agents
+    /// share one key.
     #[prost(fixed64, tag = "7")]
     pub instance: u64,
-    /// The kinds of jobs that this agent knows, as in Step. It is given no task or order of another.
+    /// The job kinds that this agent supports (see Step.kind). It receives no tasks or user-requested
+    /// jobs of other kinds.
     #[prost(string, repeated, tag = "10")]
     pub job_kinds: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The latest log_position that the agent has received; empty if none. A voter whose log lacks it
-    /// was rolled back.
+    /// The latest log_position that the agent has received, or empty if none. A voter whose log lacks
+    /// this position was rolled back.
     #[prost(bytes = "vec", tag = "60")]
     pub log_position: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Welcome {
-    /// Server's clock, milliseconds since the Unix epoch.
+    /// The server's clock, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub server_unix_ms: u64,
     #[prost(string, repeated, tag = "2")]
     pub node_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "3")]
     pub enrolment_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Pin of the fleet root. If it is another one than the agent knows, it connects anew and looks
-    /// what the server shows.
+    /// The pin of the fleet's root CA. If it differs from the agent's pin, the agent reconnects to
+    /// inspect the server's certificate chain.
     #[prost(string, tag = "4")]
     pub root_pin: ::prost::alloc::string::String,
 }
-/// What one node must do now: current state by revision, never a queue of deltas.
+/// The complete desired state of one node. Each instruction replaces the previous one and is never a
+/// delta.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Instruction {
-    /// Grows with every change for this node.
+    /// Increases with every change for this node.
     #[prost(uint64, tag = "1")]
     pub revision: u64,
-    /// Grows when the join starts anew; (attempt, step id) names a piece of work for ever.
+    /// Increases when the join restarts. The pair (attempt, step ID) permanently identifies a unit of
+    /// work.
     #[prost(uint32, tag = "2")]
     pub attempt: u32,
-    /// The frozen node name; empty until admitted.
+    /// The node's immutable name. Empty until the machine is admitted.
     #[prost(string, tag = "3")]
     pub node_name: ::prost::alloc::string::String,
     #[prost(string, tag = "4")]
     pub cluster: ::prost::alloc::string::String,
     #[prost(enumeration = "super::super::enrolment::v1::Phase", tag = "5")]
     pub phase: i32,
-    /// A sentence: what is waited for, for the machine's console.
+    /// A description of what the node is waiting for, shown on the machine's console.
     #[prost(string, tag = "6")]
     pub message: ::prost::alloc::string::String,
-    /// Run nothing new (an operator holds or locked the node); a running call may end.
+    /// Whether the agent must not start new jobs, because a user has held or locked the node. A
+    /// running job may finish.
     #[prost(bool, tag = "7")]
     pub hold: bool,
-    /// The steps of the join in order, then tasks and orders. A step runs when it is open and all
-    /// steps before it are done; the others run when they are open, one at a time.
+    /// The join steps in order, followed by tasks and user-requested jobs. A join step runs when it is
+    /// open and all earlier steps are done. Other jobs run when they are open, one at a time.
     #[prost(message, repeated, tag = "8")]
     pub steps: ::prost::alloc::vec::Vec<Step>,
-    /// Everything is done and recorded, the node is Ready.
+    /// Whether all steps are done and recorded, and the node is Ready.
     #[prost(bool, tag = "9")]
     pub complete: bool,
-    /// Kubernetes version of the cluster, e.g. "v1.36.2".
+    /// The cluster's Kubernetes version, such as "v1.36.2".
     #[prost(string, tag = "10")]
     pub kubernetes_version: ::prost::alloc::string::String,
-    /// Numbers of Muster's servers that were removed: the machine speaks to none of them again.
+    /// The IDs of removed servers, which the agent must never contact again.
     #[prost(uint64, repeated, tag = "11")]
     pub removed_servers: ::prost::alloc::vec::Vec<u64>,
-    /// What the preflight checks need to know, until the join is complete: a JSON object with the
-    /// fields of `Requirements` in proto/cluster/src/requirements.rs. Nothing in it is secret.
+    /// The inputs of the preflight checks, sent until the join is complete. This is a JSON object with
+    /// the fields of `Requirements` in proto/cluster/src/requirements.rs, and contains no secrets.
     #[prost(string, tag = "12")]
     pub requirements_json: ::prost::alloc::string::String,
-    /// The node has no lasting key, and its pool allows one in the firmware's variables. A machine
-    /// without a TPM makes it, and proves it in a renewal.
+    /// Whether the node has no device key and its pool allows one in firmware variables. A machine
+    /// without a TPM then creates one and proves it in a renewal.
     #[prost(bool, tag = "38")]
     pub wants_firmware_key: bool,
-    /// The node is a joined control plane, and keeps one Tunnel call idle.
+    /// Whether the agent should keep one idle Tunnel call open. Set for joined control plane nodes.
     #[prost(bool, tag = "39")]
     pub wants_tunnel: bool,
 }
-/// One job: a step of the join, a task, or an operator's order.
+/// One job: a join step, a task started by a server, or a job requested by a user.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Step {
-    /// A name that nobody takes apart. Of a step, unique within the attempt: "init", "join", "ready".
-    /// Of other jobs, unique for ever: "job-17".
+    /// An opaque ID. A join step's ID, such as "init", "join" or "ready", is unique within the
+    /// attempt. Other IDs, such as "job-17", are never reused.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
-    /// A word of the closed list in proto/cluster/src/job.rs, e.g. "join-worker". The programs and
-    /// their arguments are chosen on the agent.
+    /// A job kind from proto/cluster/src/job.rs, such as "join-worker". The agent chooses the commands
+    /// and arguments to run.
     #[prost(string, tag = "2")]
     pub kind: ::prost::alloc::string::String,
-    /// False: gated (by a permit or an earlier job); do not run.
+    /// Whether the job may run. False while it waits for a permit or an earlier job.
     #[prost(bool, tag = "3")]
     pub open: bool,
-    /// The server has committed this step's success; never run it again.
+    /// Whether the server has committed this step's success. It must then never run again.
     #[prost(bool, tag = "4")]
     pub done: bool,
-    /// StepPayload sealed to this node's key; absent while gated, when done, or when nothing is
-    /// needed.
+    /// A StepPayload encrypted to this node's key. Absent if the step is not open, is done or needs no
+    /// payload.
     #[prost(message, optional, tag = "5")]
     pub payload: ::core::option::Option<Sealed>,
-    /// A call that takes longer is ended and reported as failed, milliseconds.
+    /// The timeout in milliseconds, after which the job is stopped and reported as failed.
     #[prost(uint64, tag = "6")]
     pub limit_ms: u64,
-    /// Not secret. The job's input, usually JSON; for an order the operator's argument.
+    /// The job's non-secret input. It is usually JSON, or the user's argument for a user-requested
+    /// job.
     #[prost(string, tag = "8")]
     pub argument: ::prost::alloc::string::String,
 }
-/// HPKE (DHKEM X25519, HKDF-SHA256, AES-256-GCM). Context: a serialized SealContext.
+/// A message encrypted with HPKE (DHKEM X25519, HKDF-SHA256, AES-256-GCM). The context is a
+/// serialized SealContext.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Sealed {
     #[prost(bytes = "vec", tag = "1")]
@@ -215,8 +222,7 @@ pub struct Sealed {
     #[prost(bytes = "vec", tag = "2")]
     pub ciphertext: ::prost::alloc::vec::Vec<u8>,
 }
-/// Binds a sealed payload to one node, one attempt and one step; both sides build it from what they
-/// know.
+/// Binds an encrypted payload to one node, attempt and step. Each side constructs it independently.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SealContext {
     #[prost(string, tag = "1")]
@@ -228,17 +234,18 @@ pub struct SealContext {
     #[prost(string, tag = "4")]
     pub step: ::prost::alloc::string::String,
 }
-/// Plain only on voters and on its node. No part of it is ever logged.
+/// The secret input of a step. It exists in plaintext only on voters and on its node, and is never
+/// logged.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct StepPayload {
-    /// Laid down before the call, removed when the attempt has ended where `transient`.
+    /// The files to write before the step runs. Transient files are removed when the attempt ends.
     #[prost(message, repeated, tag = "1")]
     pub files: ::prost::alloc::vec::Vec<File>,
-    /// Path of the kubeadm configuration among the files.
+    /// The path of the kubeadm configuration in `files`.
     #[prost(string, tag = "2")]
     pub config_path: ::prost::alloc::string::String,
-    /// Values to blank out in every line of output before it is logged or sent.
+    /// The values to redact from every output line before it is logged or sent.
     #[prost(string, repeated, tag = "5")]
     pub scrub: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Call IssueKubeletCertificate before kubeadm runs. CSRs made with this step's token are denied.
@@ -248,21 +255,23 @@ pub struct StepPayload {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct File {
-    /// Absolute; the agent prefixes its --root.
+    /// An absolute path, to which the agent prepends its --root.
     #[prost(string, tag = "1")]
     pub path: ::prost::alloc::string::String,
     #[prost(uint32, tag = "2")]
     pub mode: u32,
     #[prost(bytes = "vec", tag = "3")]
     pub content: ::prost::alloc::vec::Vec<u8>,
-    /// Holds a credential of this join only; removed when the attempt has ended.
+    /// Whether the file contains a credential for this join only, and is removed when the attempt
+    /// ends.
     #[prost(bool, tag = "4")]
     pub transient: bool,
 }
-/// The state of one step, up through Raft. Resent until acknowledged; a repeat is harmless.
+/// The status of one step, which the server commits through Raft. The agent resends it until it is
+/// acknowledged. Duplicates are harmless.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Report {
-    /// Unique per stream, echoed in the acknowledgement.
+    /// A number that is unique per stream and echoed in the acknowledgement.
     #[prost(uint64, tag = "1")]
     pub sequence: u64,
     #[prost(uint32, tag = "2")]
@@ -271,32 +280,32 @@ pub struct Report {
     pub step: ::prost::alloc::string::String,
     #[prost(enumeration = "Outcome", tag = "4")]
     pub outcome: i32,
-    /// kubeadm's phase, for STARTED and PROGRESS, e.g. "etcd-join".
+    /// The current kubeadm phase, such as "etcd-join". Set for STARTED and PROGRESS.
     #[prost(string, tag = "5")]
     pub phase: ::prost::alloc::string::String,
     #[prost(uint64, tag = "6")]
     pub elapsed_ms: u64,
     #[prost(message, optional, tag = "7")]
     pub failure: ::core::option::Option<Failure>,
-    /// For join-etcd and join-whole: what the own etcd answered.
+    /// For join-etcd and join-whole, the member list reported by the local etcd.
     #[prost(message, optional, tag = "8")]
     pub etcd_members: ::core::option::Option<EtcdMembers>,
-    /// For wait-ready.
+    /// For wait-ready, the observed state of the Node.
     #[prost(message, optional, tag = "9")]
     pub node: ::core::option::Option<NodeObservation>,
-    /// For SUCCEEDED: what the job found or did, in a line for people; may be empty.
+    /// For SUCCEEDED, an optional one-line summary of the result.
     #[prost(string, tag = "11")]
     pub summary: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Failure {
-    /// A word of the closed list of causes, e.g. "TokenExpired", "PinMismatch", "Unknown".
+    /// A cause from proto/cluster/src/cause.rs, such as "TokenExpired", "PinMismatch" or "Unknown".
     #[prost(string, tag = "1")]
     pub cause: ::prost::alloc::string::String,
-    /// kubeadm's last error, scrubbed; at most 2 KiB.
+    /// kubeadm's last error with secrets redacted, at most 2 KiB.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
-    /// The machine was left clean (nothing was changed, or a reset followed).
+    /// Whether the machine was left clean, because nothing was changed or it was reset.
     #[prost(bool, tag = "3")]
     pub clean: bool,
 }
@@ -304,7 +313,7 @@ pub struct Failure {
 pub struct EtcdMembers {
     #[prost(message, repeated, tag = "1")]
     pub members: ::prost::alloc::vec::Vec<EtcdMember>,
-    /// Member id of the etcd that answered, hex.
+    /// The hexadecimal ID of the etcd member that responded.
     #[prost(string, tag = "2")]
     pub self_id: ::prost::alloc::string::String,
 }
@@ -318,7 +327,7 @@ pub struct EtcdMember {
     pub peer_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(bool, tag = "4")]
     pub learner: bool,
-    /// False for a member that never started (etcd shows it without a name).
+    /// False if the member has never started, in which case etcd lists it without a name.
     #[prost(bool, tag = "5")]
     pub started: bool,
 }
@@ -328,8 +337,8 @@ pub struct NodeObservation {
     pub found: bool,
     #[prost(bool, tag = "2")]
     pub ready: bool,
-    /// Reason and message of the Ready condition, e.g. "KubeletNotReady: container runtime network not
-    /// ready".
+    /// The reason of the Ready condition, such as "KubeletNotReady". `message` is the condition's
+    /// message.
     #[prost(string, tag = "3")]
     pub reason: ::prost::alloc::string::String,
     #[prost(string, tag = "4")]
@@ -350,19 +359,19 @@ pub struct LogLines {
     pub attempt: u32,
     #[prost(string, tag = "2")]
     pub step: ::prost::alloc::string::String,
-    /// Scrubbed; at most 100 lines of at most 1 KiB.
+    /// At most 100 lines of at most 1 KiB each, with secrets redacted.
     #[prost(string, repeated, tag = "3")]
     pub lines: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RenewRequest {
-    /// PKCS#10, DER, of a new key.
+    /// A DER-encoded PKCS#10 request for the new key.
     #[prost(bytes = "vec", tag = "1")]
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
-    /// Generation that is being renewed.
+    /// The generation that is being renewed.
     #[prost(uint64, tag = "2")]
     pub generation: u64,
-    /// A node that has a lasting key is not renewed without it.
+    /// The device key proof. Required if the node has a device key.
     #[prost(message, optional, tag = "3")]
     pub lasting_key: ::core::option::Option<
         super::super::enrolment::v1::LastingKeyProof,
@@ -379,40 +388,43 @@ pub struct RenewResponse {
 pub struct IssueKubeletCertificateRequest {
     #[prost(uint32, tag = "1")]
     pub attempt: u32,
-    /// PKCS#10, DER, of the kubelet's new key. The server ignores its subject and extensions.
+    /// A DER-encoded PKCS#10 request for the kubelet's new key. The server ignores its subject and
+    /// extensions.
     #[prost(bytes = "vec", tag = "2")]
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct IssueKubeletCertificateResponse {
-    /// X.509, DER, for the user system:node:NAME in the group system:nodes.
+    /// A DER-encoded X.509 certificate for the user system:node:NAME in the group system:nodes.
     #[prost(bytes = "vec", tag = "1")]
     pub certificate_der: ::prost::alloc::vec::Vec<u8>,
 }
-/// A piece of a snapshot, encrypted as proto/trust/src/snapshot.rs says. Pieces come in order.
+/// A chunk of an etcd snapshot, encrypted as described in proto/trust/src/snapshot.rs. Chunks must
+/// be sent in order.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotPiece {
-    /// The argument of the job.
+    /// The upload ID, which is the job's argument.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
-    /// Bytes of all pieces before this one. 0 begins anew.
+    /// The total size of all earlier chunks in bytes. 0 restarts the upload.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
-    /// Bytes of all pieces together.
+    /// The total size of all chunks in bytes.
     #[prost(uint64, tag = "3")]
     pub total_bytes: u64,
     #[prost(bytes = "vec", tag = "4")]
     pub data: ::prost::alloc::vec::Vec<u8>,
-    /// The revision of etcd in it.
+    /// The etcd revision in the snapshot.
     #[prost(uint64, tag = "5")]
     pub revision: u64,
-    /// It was made up by a rehearsed machine.
+    /// Whether the snapshot comes from a simulated machine.
     #[prost(bool, tag = "6")]
     pub rehearsed: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutSnapshotResponse {}
-/// What a tunnel leads to. The agent finds the address in its own files; a server cannot name one.
+/// The destination of a tunnel. The agent reads the address from its local files, so a server cannot
+/// choose an arbitrary address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum TunnelTarget {
@@ -421,10 +433,10 @@ pub enum TunnelTarget {
     ApiServer = 1,
     /// The etcd member of this machine.
     Etcd = 2,
-    /// The cluster's control plane endpoint, as this machine reaches it.
+    /// The cluster's control plane endpoint, as reached from this machine.
     Endpoint = 3,
-    /// No connection: the agent queries etcd itself, and sends `EtcdReport` of
-    /// proto/cluster/src/etcd.rs as JSON. For clusters whose etcd CA key Muster does not hold.
+    /// Opens no connection. The agent queries etcd itself and sends an `EtcdReport`
+    /// (proto/cluster/src/etcd.rs) as JSON. Used if Muster does not hold the etcd CA key.
     EtcdReport = 4,
 }
 impl TunnelTarget {
@@ -579,8 +591,8 @@ pub mod join_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// The one stream of a node. The first message is Hello; the current instruction comes at once and
-        /// then every change.
+        /// Opens the node's stream. The first message must be Hello. The server sends the current
+        /// instruction immediately, and again on every change.
         pub async fn attach(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::AgentMessage>,
@@ -605,7 +617,8 @@ pub mod join_service_client {
                 .insert(GrpcMethod::new("muster.join.v1.JoinService", "Attach"));
             self.inner.streaming(req, path, codec).await
         }
-        /// A new certificate for a new key. The old identity stays valid until the new one is first used.
+        /// Issues a certificate for a new key. The old identity stays valid until the new one is first
+        /// used.
         pub async fn renew(
             &mut self,
             request: impl tonic::IntoRequest<super::RenewRequest>,
@@ -627,7 +640,7 @@ pub mod join_service_client {
                 .insert(GrpcMethod::new("muster.join.v1.JoinService", "Renew"));
             self.inner.unary(req, path, codec).await
         }
-        /// The next piece of the snapshot of etcd that a job take-snapshot asks this node for.
+        /// Uploads the next chunk of the etcd snapshot for a take-snapshot job.
         pub async fn put_snapshot(
             &mut self,
             request: impl tonic::IntoRequest<super::SnapshotPiece>,
@@ -732,18 +745,19 @@ pub mod join_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// The one stream of a node. The first message is Hello; the current instruction comes at once and
-        /// then every change.
+        /// Opens the node's stream. The first message must be Hello. The server sends the current
+        /// instruction immediately, and again on every change.
         async fn attach(
             &self,
             request: tonic::Request<tonic::Streaming<super::AgentMessage>>,
         ) -> std::result::Result<tonic::Response<Self::AttachStream>, tonic::Status>;
-        /// A new certificate for a new key. The old identity stays valid until the new one is first used.
+        /// Issues a certificate for a new key. The old identity stays valid until the new one is first
+        /// used.
         async fn renew(
             &self,
             request: tonic::Request<super::RenewRequest>,
         ) -> std::result::Result<tonic::Response<super::RenewResponse>, tonic::Status>;
-        /// The next piece of the snapshot of etcd that a job take-snapshot asks this node for.
+        /// Uploads the next chunk of the etcd snapshot for a take-snapshot job.
         async fn put_snapshot(
             &self,
             request: tonic::Request<super::SnapshotPiece>,

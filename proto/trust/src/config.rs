@@ -1,5 +1,5 @@
-//! rustls settings for every Muster connection: TLS 1.3, HTTP/2 (HTTP/1.1 where stock programs
-//! call), no resumption, the aws-lc-rs provider by name.
+//! rustls configuration for all Muster connections: TLS 1.3, HTTP/2 (HTTP/1.1 for third-party
+//! clients), no session resumption and the aws-lc-rs provider.
 
 use std::sync::Arc;
 
@@ -12,29 +12,29 @@ use rustls::{CipherSuite, ClientConfig, ServerConfig};
 use crate::identity::{IdentityCell, IdentityError, TlsIdentity};
 use crate::verify::{Anchor, CallerVerifier, ServerVerifier};
 
-/// The ALPN protocol of the one listener for third-party programs. Agents and operators never
-/// accept it, so their connections cannot be redirected to that listener.
+/// The ALPN protocol of the listener for third-party clients. Agents and the CLI never accept it,
+/// so their connections cannot be redirected to that listener.
 pub const ALPN_HTTP1: &[u8] = b"http/1.1";
 
-/// The application protocol of every other listener.
+/// The ALPN protocol of all other listeners.
 pub const ALPN_H2: &[u8] = b"h2";
 
-/// The cryptography of every Muster connection. It is passed by name everywhere, so that nothing
-/// depends on which provider the process installed as its default.
+/// Returns the crypto provider for all Muster connections. It is always passed explicitly, so that
+/// nothing depends on the process-wide default provider.
 pub fn provider() -> Arc<CryptoProvider> {
     let mut provider = rustls::crypto::aws_lc_rs::default_provider();
-    // The suite that RFC 8446 demands comes first. It is as strong as X25519 and P-256, and
-    // processors have instructions for its hash, but not for SHA-384.
+    // Prefer the suite that RFC 8446 makes mandatory. It is as strong as X25519 and P-256, and CPUs
+    // accelerate SHA-256 but not SHA-384.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     Arc::new(provider)
 }
 
-/// TLS settings for calling a server of the fleet that `anchor` identifies. If `fleet` is given,
-/// the server must have that fleet id. `client` is the client certificate; without one, only the
-/// enrolment listener accepts the connection.
+/// Builds the TLS configuration for connecting to a server of the fleet that `anchor` identifies.
+/// If `fleet` is given, the server must have that fleet ID. Without a `client` certificate, only
+/// the enrolment listener accepts the connection.
 ///
 /// # Errors
-/// If the client's chain and key cannot be used.
+/// Fails if the client's key does not match its certificate, or the certificate has no identity.
 pub fn client_config(
     anchor: Anchor,
     fleet: Option<&str>,
@@ -48,11 +48,11 @@ pub fn client_config(
     client_config_with(verifier, client)
 }
 
-/// As [`client_config`], for a caller that expects one particular server or replaces its own
-/// certificate while running.
+/// Builds a client configuration like [`client_config`], but with a custom verifier and a
+/// replaceable client certificate.
 ///
 /// # Errors
-/// If rustls refuses the provider, which a test rules out.
+/// Fails if rustls rejects the crypto provider, which is not expected in practice.
 pub fn client_config_with(
     verifier: ServerVerifier,
     client: Option<Arc<IdentityCell>>,
@@ -67,18 +67,17 @@ pub fn client_config_with(
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = vec![ALPN_H2.to_vec()];
-    // A resumed session would outlive the revocation or the expiry of the certificate it began
-    // with.
+    // A resumed session would outlive the revocation or expiry of its certificate.
     config.resumption = Resumption::disabled();
     Ok(config)
 }
 
-/// TLS settings for a listener that presents `identity`, whose chain includes the fleet root.
-/// `client_auth` verifies client certificates. Without it anyone may connect, as enrolment
-/// requires.
+/// Builds the TLS configuration for a listener that presents `identity`, whose chain must include
+/// the fleet root. `client_auth` verifies client certificates. Without it, anyone may connect, as
+/// enrolment requires.
 ///
 /// # Errors
-/// If the chain and the key cannot be used.
+/// Fails if the key does not match the certificate, or the certificate has no identity.
 pub fn server_config(
     identity: TlsIdentity,
     client_auth: Option<CallerVerifier>,
@@ -86,11 +85,11 @@ pub fn server_config(
     server_config_with(Arc::new(IdentityCell::new(identity)?), client_auth)
 }
 
-/// As [`server_config`], with an identity that can be replaced while the listener runs. One cell
-/// may serve several listeners.
+/// Builds a server configuration like [`server_config`], but with an identity that can be replaced
+/// at run time. Several listeners may share one cell.
 ///
 /// # Errors
-/// If rustls refuses the provider, which a test rules out.
+/// Fails if rustls rejects the crypto provider, which is not expected in practice.
 pub fn server_config_with(
     identity: Arc<IdentityCell>,
     client_auth: Option<CallerVerifier>,
@@ -105,11 +104,11 @@ pub fn server_config_with(
     Ok(sessionless(builder.with_cert_resolver(identity), ALPN_H2))
 }
 
-/// TLS settings for a listener for third-party programs, which know nothing of the fleet. It
-/// presents `certificate` and does not ask for a client certificate.
+/// Builds the TLS configuration for a listener that serves third-party clients. It presents
+/// `certificate` and does not request a client certificate.
 ///
 /// # Errors
-/// If rustls refuses the provider, which a test rules out.
+/// Fails if rustls rejects the crypto provider, which is not expected in practice.
 pub fn https_config(certificate: Arc<dyn ResolvesServerCert>) -> Result<ServerConfig, IdentityError> {
     let builder = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
@@ -117,7 +116,8 @@ pub fn https_config(certificate: Arc<dyn ResolvesServerCert>) -> Result<ServerCo
     Ok(sessionless(builder.with_no_client_auth().with_cert_resolver(certificate), ALPN_HTTP1))
 }
 
-/// A resumed session would outlive the certificate it began with.
+/// Sets the ALPN protocol and disables resumption, because a resumed session would outlive its
+/// certificate.
 fn sessionless(mut config: ServerConfig, protocol: &[u8]) -> ServerConfig {
     config.alpn_protocols = vec![protocol.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});

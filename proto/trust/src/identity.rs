@@ -1,5 +1,4 @@
-//! The certificate and key that this end presents. They can be replaced while it serves
-//! connections.
+//! The local TLS certificate and key, which can be replaced at run time.
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -13,14 +12,14 @@ use crate::config::provider;
 use crate::peer::{Fingerprint, Peer};
 use crate::verify::VerifyError;
 
-/// A certificate chain, the leaf first, and the private key of the leaf.
+/// A certificate chain, leaf first, and the leaf's private key.
 ///
-/// A server's chain goes up to and includes the fleet root, because a machine that knows only the
-/// pin learns the root from it. A client's chain is the leaf alone, or with its intermediate.
+/// A server's chain must include the fleet root, because a machine that has only the pin obtains
+/// the root from it. A client's chain is the leaf, optionally followed by its intermediate CA.
 pub struct TlsIdentity {
-    /// The leaf and what comes after it.
+    /// The certificate chain, leaf first.
     pub chain: Vec<CertificateDer<'static>>,
-    /// The leaf's key; rustls wipes none of its copies, so keep few.
+    /// The leaf's private key. rustls does not zero its copies, so avoid cloning it.
     pub key: PrivateKeyDer<'static>,
 }
 
@@ -36,21 +35,21 @@ impl fmt::Debug for TlsIdentity {
     }
 }
 
-/// Why a chain and a key cannot be used together.
+/// The error returned when a certificate chain and key are not a usable identity.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The key cannot be used, or belongs to another certificate.
+    /// The key is invalid or does not match the certificate.
     #[error("certificate and private key do not fit: {0}")]
     Key(#[source] rustls::Error),
-    /// The leaf carries no identity.
+    /// The leaf certificate has no valid SPIFFE ID.
     #[error("the certificate carries no identity")]
     Leaf(#[from] VerifyError),
 }
 
-/// The identity in use. [`IdentityCell::replace`] changes it for new handshakes; existing
-/// connections are not affected.
+/// Holds the current TLS identity. [`IdentityCell::replace`] changes it for new handshakes without
+/// affecting existing connections.
 pub struct IdentityCell {
-    // Nothing is awaited or computed while it is held.
+    // The lock is never held across an await or any computation.
     current: RwLock<Current>,
 }
 
@@ -60,31 +59,31 @@ struct Current {
 }
 
 impl IdentityCell {
-    /// A cell that shows `identity`.
+    /// Creates a cell that presents `identity`.
     ///
     /// # Errors
-    /// If the key does not belong to the leaf, or the leaf carries no identity.
+    /// Fails if the key does not match the leaf certificate, or the leaf has no SPIFFE ID.
     pub fn new(identity: TlsIdentity) -> Result<Self, IdentityError> {
         Ok(Self { current: RwLock::new(Current::new(identity)?) })
     }
 
-    /// Shows `identity` from the next handshake on. On an error the old one stays.
+    /// Presents `identity` in all subsequent handshakes. On error, the old identity is kept.
     ///
     /// # Errors
-    /// As for [`IdentityCell::new`].
+    /// See [`IdentityCell::new`].
     pub fn replace(&self, identity: TlsIdentity) -> Result<(), IdentityError> {
         let next = Current::new(identity)?;
         *self.current.write().unwrap_or_else(PoisonError::into_inner) = next;
         Ok(())
     }
 
-    /// The current identity and its validity period.
+    /// Returns the current identity and its validity period.
     pub fn peer(&self) -> Peer {
         self.current.read().unwrap_or_else(PoisonError::into_inner).peer.clone()
     }
 
-    /// Which certificate it shows at present. Cheaper than [`IdentityCell::peer`], to notice that
-    /// it was replaced.
+    /// Returns the fingerprint of the current certificate. This is a cheaper way to detect a
+    /// replacement than [`IdentityCell::peer`].
     pub fn fingerprint(&self) -> Fingerprint {
         self.current.read().unwrap_or_else(PoisonError::into_inner).peer.certificate_fingerprint
     }

@@ -1,44 +1,44 @@
-//! What a machine's lasting key signs. That key outlives the power, in a TPM or in the firmware's
-//! variables, and vouches for the keys that do not
+//! Signatures made with a machine's device key. The device key is stored in a TPM or in firmware
+//! variables, so it survives power loss and can certify the machine's volatile keys
 //! (docs/decisions/0019-a-lasting-key-brings-a-worker-back.md).
 //!
-//! The signed bytes are `"muster/lasting-key/v1\0"`, then the parts of a [`Subject`], each after
-//! its length in eight bytes, big-endian.
+//! The signed bytes are `"muster/lasting-key/v1\0"` followed by the parts of a [`Subject`], each
+//! prefixed with its length as 8 big-endian bytes.
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
 
 use crate::Pin;
 use crate::statement::{P256_SPKI_PREFIX, StatementError};
 
-/// Bytes of an uncompressed point of P-256.
+/// The length of an uncompressed P-256 point in bytes.
 const POINT_BYTES: usize = 65;
 
-/// What a lasting key vouches for. Each has a part that a voter has made and nobody can foresee. So
-/// who has the use of a TPM today can't sign for later.
+/// The data that a device key signs. Each variant includes an unpredictable value from a voter, so
+/// that temporary access to a TPM cannot be used to precompute signatures.
 #[derive(Clone, Copy, Debug)]
 pub enum Subject<'a> {
-    /// The keys of a machine that enrols.
+    /// The keys of an enrolling machine.
     Enrolment {
-        /// The fleet's id.
+        /// The fleet ID.
         fleet: &'a str,
-        /// The nonce of this stream.
+        /// The nonce of the enrolment stream.
         nonce: &'a [u8],
-        /// PKCS#10 of the identity key, DER.
+        /// The DER-encoded PKCS#10 request for the identity key.
         csr: &'a [u8],
-        /// HPKE public key.
+        /// The HPKE public key.
         sealing_key: &'a [u8],
     },
-    /// The next identity key of a node.
+    /// The new identity key of a node that renews its certificate.
     Renewal {
-        /// The present certificate, DER. It names the fleet and the node.
+        /// The current DER certificate, which identifies the fleet and the node.
         certificate: &'a [u8],
-        /// PKCS#10 of the next key, DER.
+        /// The DER-encoded PKCS#10 request for the new key.
         csr: &'a [u8],
     },
 }
 
 impl Subject<'_> {
-    /// The bytes that are signed.
+    /// Returns the bytes to sign.
     pub fn to_bytes(self) -> Vec<u8> {
         let parts: Vec<&[u8]> = match self {
             Self::Enrolment { fleet, nonce, csr, sealing_key } => {
@@ -55,29 +55,30 @@ impl Subject<'_> {
     }
 }
 
-/// A lasting key, and its signature of a [`Subject`].
+/// A device key's public key and its signature over a [`Subject`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastingKeyProof {
-    /// P-256, an uncompressed point.
+    /// The P-256 public key, as an uncompressed point.
     pub public_key: Vec<u8>,
-    /// ECDSA with SHA-256: r and s, 32 bytes each.
+    /// The ECDSA SHA-256 signature: r and s, 32 bytes each.
     pub signature: Vec<u8>,
-    /// The machine says that the key is in the firmware's variables, and not in a TPM.
+    /// Whether the machine reports that the key is stored in firmware variables instead of a TPM.
     pub in_firmware: bool,
 }
 
 impl LastingKeyProof {
-    /// SHA-256 of the key's SPKI. Nothing is verified.
+    /// Returns the SHA-256 of the key's SPKI, without verifying the signature.
     pub fn fingerprint(&self) -> Pin {
         // The prefix ends with the first byte of the point.
         Pin::of_spki(&[&P256_SPKI_PREFIX[..P256_SPKI_PREFIX.len() - 1], &self.public_key].concat())
     }
 
-    /// Verifies the signature, and returns the key's fingerprint.
+    /// Verifies the signature and returns the key's fingerprint.
     ///
     /// # Errors
-    /// [`StatementError::PublicKey`] unless the point is uncompressed, so that one key has one
-    /// fingerprint; [`StatementError::Signature`].
+    /// Returns [`StatementError::PublicKey`] if the point is not uncompressed, which ensures that
+    /// each key has one fingerprint. Returns [`StatementError::Signature`] if the signature is
+    /// invalid.
     pub fn verify(&self, subject: Subject<'_>) -> Result<Pin, StatementError> {
         if self.public_key.len() != POINT_BYTES || self.public_key.first() != P256_SPKI_PREFIX.last() {
             return Err(StatementError::PublicKey);
@@ -97,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proof_is_good_for_one_fleet_nonce_and_pair_of_keys() {
+    fn proof_is_bound_to_fleet_nonce_and_keys() {
         let of = |[fleet, nonce, csr, sealing_key]: [&'static str; 4]| Subject::Enrolment {
             fleet,
             nonce: nonce.as_bytes(),

@@ -1,11 +1,16 @@
-//! Trust rules that both ends of a Muster connection share, and that a `.proto` cannot express.
+//! Authentication and encryption rules shared by both ends of a Muster connection.
 //!
-//! A machine starts with one fact about its fleet: the [`Pin`] of the fleet root. Built on that are
-//! the verification of servers ([`ServerVerifier`]) and of callers ([`RoleVerifier`], [`Peer`]),
-//! the proof of key possession at enrolment ([`statement`]), the encryption of secrets to one
-//! machine ([`sealing`]), and signatures on the audit log ([`signed`]).
+//! The only thing that a new machine trusts is the [`Pin`] of its fleet's root CA. The rest builds
+//! on it:
 //!
-//! Deliberately absent: sockets, tasks, clocks and storage. Callers bring bytes and time.
+//! - [`ServerVerifier`] authenticates servers, and [`RoleVerifier`] authenticates clients. Both
+//!   yield a [`Peer`] with a [`SpiffeId`].
+//! - [`client_config`] and [`server_config`] build the rustls configurations.
+//! - [`statement`] proves possession of a key at enrolment.
+//! - [`sealing`] encrypts secrets to one machine, and [`snapshot`] encrypts etcd snapshots.
+//! - [`signed`] signs and verifies the audit log.
+//!
+//! The crate uses no sockets, tasks, clocks or storage. Callers supply the bytes and the time.
 
 mod config;
 mod identity;

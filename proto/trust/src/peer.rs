@@ -1,4 +1,4 @@
-//! Who is at the other end of a verified connection.
+//! The identity of the peer on a verified connection.
 
 use std::fmt;
 
@@ -14,17 +14,17 @@ use crate::x509;
 /// certificate has an organisation.
 pub const VOTERS: &str = "muster:voters";
 
-/// SHA-256 of a whole DER certificate. Unlike a [`Pin`] it changes with every renewal.
+/// The SHA-256 of a whole DER certificate. Unlike a [`Pin`], it changes with every renewal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint([u8; 32]);
 
 impl Fingerprint {
-    /// The fingerprint of a certificate.
+    /// Computes the fingerprint of a certificate.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Self {
         Self(Sha256::digest(certificate.as_ref()).into())
     }
 
-    /// The digest.
+    /// Returns the digest bytes.
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
@@ -42,39 +42,39 @@ impl fmt::Debug for Fingerprint {
     }
 }
 
-/// The identity at the other end, as its certificate states it.
+/// The identity of a peer, as stated in its certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
-    /// The SPIFFE id in the certificate.
+    /// The SPIFFE ID in the certificate.
     pub spiffe: SpiffeId,
-    /// It is a server that was certified as a voter of its group: see [`VOTERS`].
+    /// Whether the peer is a server whose certificate marks it as a voter; see [`VOTERS`].
     pub votes: bool,
-    /// Which certificate it showed.
+    /// The fingerprint of the peer's certificate.
     pub certificate_fingerprint: Fingerprint,
-    /// Which key it holds.
+    /// The fingerprint of the peer's public key.
     pub spki_fingerprint: Pin,
-    /// First moment of the certificate, milliseconds since 1970.
+    /// The start of the certificate's validity, in milliseconds since the Unix epoch.
     pub not_before_ms: u64,
-    /// Last moment of the certificate, milliseconds since 1970.
+    /// The certificate's expiry time, in milliseconds since the Unix epoch.
     pub not_after_ms: u64,
 }
 
 impl Peer {
-    /// Reads the peer from the certificates of a connection, the leaf first (`peer_certificates()`
-    /// of a rustls connection). It verifies nothing: call it only on a connection that
-    /// [`crate::RoleVerifier`] or [`crate::ServerVerifier`] has let through.
+    /// Extracts the peer from a connection's certificates, leaf first (rustls's
+    /// `peer_certificates()`). This performs no verification, so call it only on a connection that
+    /// [`crate::RoleVerifier`] or [`crate::ServerVerifier`] has accepted.
     ///
     /// # Errors
-    /// If there is no certificate, or the first one carries no identity.
+    /// Fails if there is no certificate or the leaf has no SPIFFE ID.
     pub fn of_certificates(certificates: &[CertificateDer<'_>]) -> Result<Self, VerifyError> {
         let leaf = certificates.first().ok_or(VerifyError::NoCertificate)?;
         Self::of_certificate(leaf)
     }
 
-    /// Reads the peer from its own certificate, see [`Peer::of_certificates`].
+    /// Extracts the peer from a leaf certificate; see [`Peer::of_certificates`].
     ///
     /// # Errors
-    /// If the certificate cannot be read or carries no identity.
+    /// Fails if the certificate is malformed or has no SPIFFE ID.
     pub fn of_certificate(leaf: &CertificateDer<'_>) -> Result<Self, VerifyError> {
         let parsed = x509::parse(leaf)?;
         let spiffe = SpiffeId::of_parsed(&parsed)?;
@@ -89,8 +89,8 @@ impl Peer {
         })
     }
 
-    /// When to renew this certificate, in milliseconds since 1970: after two thirds of its
-    /// lifetime. The last third is a reserve for server outages.
+    /// Returns the time at which to renew the certificate, in milliseconds since the Unix epoch.
+    /// This is after two thirds of its lifetime, which leaves a margin for server outages.
     pub const fn renew_at_ms(&self) -> u64 {
         let life_ms = self.not_after_ms.saturating_sub(self.not_before_ms);
         // Divide first, so that the multiplication cannot overflow.
@@ -106,16 +106,16 @@ mod tests {
     use crate::testing::{NOW_S, mk_fleet, mk_leaf, mk_leaf_params};
 
     #[test]
-    fn a_certificate_is_renewed_at_two_thirds_of_its_life() {
+    fn renewal_is_due_at_two_thirds_of_lifetime() {
         let leaf = mk_fleet().leaf(Role::Node, "n");
         let peer = Peer::of_certificate(&leaf.der).unwrap();
-        // From one hour before to 24 hours after the moment of the tests: 25 hours.
+        // The test certificate is valid for 25 hours, starting 1 hour before `NOW_S`.
         let expected_s = NOW_S - 3600 + 60_000;
         assert_eq!(peer.renew_at_ms(), expected_s * 1000);
     }
 
     #[test]
-    fn only_a_server_whose_certificate_says_so_is_a_voter() {
+    fn voter_requires_server_role_and_organisation() {
         let fleet = mk_fleet();
         let votes = |role, organisation: &str| {
             let mut params = mk_leaf_params(role, "2");
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn two_certificates_of_one_key_differ_in_fingerprint_and_not_in_pin() {
+    fn renewal_with_same_key_changes_fingerprint_but_not_pin() {
         let fleet = mk_fleet();
         let leaf = fleet.leaf(Role::Node, "n");
         let mut params = mk_leaf_params(Role::Node, "n");

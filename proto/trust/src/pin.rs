@@ -1,4 +1,4 @@
-//! The pin of a public key, in the form that kubeadm made familiar: `sha256:<64 hex digits>`.
+//! Public key pins in kubeadm's format: `sha256:<64 hex digits>`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,32 +11,33 @@ use crate::x509::{self, NotACertificate};
 
 const PREFIX: &str = "sha256:";
 
-/// SHA-256 of a DER SubjectPublicKeyInfo. It outlives renewals of a certificate that keep the key.
+/// The SHA-256 of a DER SubjectPublicKeyInfo. It stays the same when a certificate is renewed with
+/// the same key.
 ///
-/// Equality takes constant time.
+/// Equality is compared in constant time.
 #[derive(Clone, Copy, Eq)]
 pub struct Pin([u8; 32]);
 
 impl Pin {
-    /// The pin of a DER SubjectPublicKeyInfo, its outer SEQUENCE included.
+    /// Computes the pin of a DER SubjectPublicKeyInfo, including its outer SEQUENCE.
     pub fn of_spki(spki_der: &[u8]) -> Self {
         Self(Sha256::digest(spki_der).into())
     }
 
-    /// The pin of a certificate's public key.
+    /// Computes the pin of a certificate's public key.
     ///
     /// # Errors
-    /// If `certificate` is not exactly one DER X.509 certificate.
+    /// Fails if `certificate` is not exactly one DER X.509 certificate.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, NotACertificate> {
         Ok(Self::of_spki(x509::parse(certificate)?.public_key().raw))
     }
 
-    /// The pin with these digest bytes, for instance as read back from storage.
+    /// Creates a pin from its digest bytes.
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The digest.
+    /// Returns the digest bytes.
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
@@ -74,21 +75,21 @@ impl FromStr for Pin {
     }
 }
 
-/// Why a text is not a pin, and what to write instead.
+/// The error returned when a string is not a valid pin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum PinError {
-    /// `sha256:` is missing.
+    /// The `sha256:` prefix is missing.
     #[error("a pin starts with \"sha256:\"; copy it whole, as `muster pin` prints it")]
     NoPrefix,
-    /// Not 64 digits.
+    /// The digest does not have 64 digits.
     #[error(
         "a pin has 64 hexadecimal digits after \"sha256:\", this one has {digits}; it may have been cut when copied"
     )]
     Length {
-        /// Characters found after the prefix.
+        /// The number of characters after the prefix.
         digits: usize,
     },
-    /// A character that is no hexadecimal digit.
+    /// The digest contains a non-hexadecimal character.
     #[error("a pin has only the digits 0-9 and a-f after \"sha256:\"; copy it whole, as `muster pin` prints it")]
     NotHex,
 }
@@ -100,20 +101,20 @@ mod tests {
     const TEXT: &str = "sha256:e1aa6649e300beb13400cdf1e600a2496462a09b52b6fe03417cdcf838b32d68";
 
     #[test]
-    fn a_pin_survives_text() {
+    fn pin_round_trips_through_text() {
         let pin: Pin = TEXT.parse().unwrap();
         assert_eq!(pin.to_string(), TEXT);
         assert_eq!(Pin::from_bytes(*pin.as_bytes()), pin);
     }
 
     #[test]
-    fn upper_case_digits_name_the_same_pin() {
+    fn pin_parsing_is_case_insensitive() {
         let upper = format!("sha256:{}", TEXT[7..].to_uppercase());
         assert_eq!(upper.parse::<Pin>().unwrap(), TEXT.parse::<Pin>().unwrap());
     }
 
     #[test]
-    fn pins_that_differ_in_one_bit_are_not_equal() {
+    fn pins_differing_in_one_bit_are_unequal() {
         let pin: Pin = TEXT.parse().unwrap();
         let mut bytes = *pin.as_bytes();
         bytes[31] ^= 1;
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_pin_is_refused_with_the_reason() {
+    fn malformed_pin_is_rejected_with_reason() {
         assert_eq!(TEXT[7..].parse::<Pin>(), Err(PinError::NoPrefix));
         assert_eq!("".parse::<Pin>(), Err(PinError::NoPrefix));
         assert_eq!(TEXT[..70].parse::<Pin>(), Err(PinError::Length { digits: 63 }));
@@ -131,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pin_of_a_certificate_is_the_digest_of_its_spki() {
+    fn certificate_pin_is_spki_digest() {
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = rcgen::CertificateParams::new(vec!["a".to_owned()]).unwrap().self_signed(&key).unwrap();
         let spki = rcgen::PublicKeyData::subject_public_key_info(&key);
@@ -139,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_after_a_certificate_are_refused() {
+    fn trailing_bytes_after_certificate_are_rejected() {
         let key = rcgen::KeyPair::generate().unwrap();
         let certificate = rcgen::CertificateParams::new(vec!["a".to_owned()]).unwrap().self_signed(&key).unwrap();
         let mut der = certificate.der().to_vec();

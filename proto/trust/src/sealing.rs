@@ -1,7 +1,8 @@
-//! Sealing a secret to one machine: HPKE (RFC 9180), base mode, X25519, HKDF-SHA256, AES-256-GCM.
+//! Encrypts secrets to one machine with HPKE (RFC 9180): base mode, X25519, HKDF-SHA256 and
+//! AES-256-GCM.
 //!
-//! The server encrypts to the public key that the machine sent at enrolment, so others see only
-//! ciphertext. Base mode does not authenticate the sender; the TLS connection does.
+//! The server encrypts to the public key that the machine sent at enrolment. Base mode does not
+//! authenticate the sender; the TLS connection does.
 
 use std::fmt;
 
@@ -13,20 +14,20 @@ use zeroize::Zeroizing;
 /// The domain separator, which keeps these ciphertexts apart from other uses of the same keys.
 const DOMAIN: &[u8] = b"muster/seal-to-node/v1\0";
 
-/// The half of a machine's sealing key that servers know.
+/// The public half of a machine's sealing key.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct SealingPublicKey([u8; 32]);
 
 impl SealingPublicKey {
-    /// The key with these bytes, as a machine sent them.
+    /// Creates a public key from its raw bytes.
     ///
     /// # Errors
-    /// If there are not 32 bytes.
+    /// Fails if `bytes` is not 32 bytes long.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, SealingError> {
         bytes.try_into().map(Self).map_err(|_| SealingError::Key)
     }
 
-    /// The raw X25519 public key.
+    /// Returns the raw X25519 public key.
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0
     }
@@ -38,26 +39,26 @@ impl fmt::Debug for SealingPublicKey {
     }
 }
 
-/// The half of a machine's sealing key that never leaves it.
+/// The private half of a machine's sealing key, which never leaves the machine.
 pub struct SealingPrivateKey {
     secret: Zeroizing<[u8; 32]>,
     public: SealingPublicKey,
 }
 
 impl SealingPrivateKey {
-    /// A new key.
+    /// Generates a new key.
     ///
     /// # Errors
-    /// If the system has no randomness.
+    /// Fails if the system's random number generator fails.
     pub fn generate() -> Result<Self, SealingError> {
         let (_, secret) = SUITE.generate_key_pair().map_err(|_| SealingError::Key)?;
         Self::from_bytes(secret.secret_bytes())
     }
 
-    /// The key with these bytes, as [`SealingPrivateKey::to_bytes`] gave them.
+    /// Restores a key from the output of [`SealingPrivateKey::to_bytes`].
     ///
     /// # Errors
-    /// If there are not 32 bytes.
+    /// Fails if `bytes` is not 32 bytes long.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, SealingError> {
         let mut secret = Zeroizing::new([0; 32]);
         if bytes.len() != secret.len() {
@@ -71,12 +72,12 @@ impl SealingPrivateKey {
         Ok(Self { secret, public })
     }
 
-    /// The raw X25519 private key, for the machine's own disk.
+    /// Returns the raw X25519 private key, for storage on the machine's own disk.
     pub fn to_bytes(&self) -> Zeroizing<[u8; 32]> {
         self.secret.clone()
     }
 
-    /// The public key.
+    /// Returns the public key.
     pub const fn public(&self) -> SealingPublicKey {
         self.public
     }
@@ -88,20 +89,20 @@ impl fmt::Debug for SealingPrivateKey {
     }
 }
 
-/// A secret that one machine can open. Nothing in it is secret.
+/// A secret encrypted to one machine. The ciphertext itself is not sensitive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealedToNode {
-    /// HPKE's encapsulated key, 32 bytes.
+    /// The HPKE encapsulated key, 32 bytes.
     pub enc: Vec<u8>,
-    /// Ciphertext and tag: 16 bytes longer than the secret.
+    /// The ciphertext and tag, 16 bytes longer than the plaintext.
     pub ciphertext: Vec<u8>,
 }
 
-/// Seals `plaintext` to `public`. `context` says what it is and for whom (node, instruction,
-/// revision); opening needs the same bytes.
+/// Encrypts `plaintext` to `public`. `context` binds the ciphertext to its purpose and recipient,
+/// and decryption needs the same bytes.
 ///
 /// # Errors
-/// If key agreement with the public key fails.
+/// Fails if key agreement with the public key fails.
 pub fn seal_to(public: &SealingPublicKey, context: &[u8], plaintext: &[u8]) -> Result<SealedToNode, SealingError> {
     let bound = [DOMAIN, context].concat();
     let (enc, ciphertext) =
@@ -109,11 +110,11 @@ pub fn seal_to(public: &SealingPublicKey, context: &[u8], plaintext: &[u8]) -> R
     Ok(SealedToNode { enc: enc.0, ciphertext })
 }
 
-/// Opens what [`seal_to`] made for this key and `context`.
+/// Decrypts the output of [`seal_to`] for this key and `context`.
 ///
 /// # Errors
-/// [`SealingError::Open`] if it was made for another key or context, or was altered; which of them
-/// cannot be told.
+/// Returns [`SealingError::Open`] if the key or context is wrong or the ciphertext was modified.
+/// These cases are indistinguishable.
 pub fn open(
     private: &SealingPrivateKey,
     context: &[u8],
@@ -127,13 +128,13 @@ pub fn open(
         .map_err(|_| SealingError::Open)
 }
 
-/// Why sealing or opening failed.
+/// An encryption or decryption error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealingError {
     /// A key is not a usable X25519 key.
     #[error("not a usable X25519 key of 32 bytes")]
     Key,
-    /// The ciphertext is not for this key and context.
+    /// Decryption failed because of a wrong key, a wrong context or a modified ciphertext.
     #[error("the sealed secret is not for this machine and purpose, or was altered")]
     Open,
 }
@@ -143,7 +144,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_sealed_to_a_machine_opens_there() {
+    fn sealed_secret_round_trips() {
         let key = SealingPrivateKey::generate().unwrap();
         let sealed = seal_to(&key.public(), b"node-1/7", b"secret").unwrap();
         assert_eq!(sealed.ciphertext.len(), 6 + 16);
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_survives_bytes() {
+    fn private_key_round_trips_through_bytes() {
         let key = SealingPrivateKey::generate().unwrap();
         let again = SealingPrivateKey::from_bytes(key.to_bytes().as_ref()).unwrap();
         assert_eq!(again.public(), key.public());
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn another_context_key_or_byte_does_not_open() {
+    fn wrong_context_key_or_ciphertext_fails_to_open() {
         let key = SealingPrivateKey::generate().unwrap();
         let other = SealingPrivateKey::generate().unwrap();
         let sealed = seal_to(&key.public(), b"node-1/7", b"secret").unwrap();
@@ -180,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ciphertext_made_without_the_domain_does_not_open() {
+    fn ciphertext_without_domain_separator_fails_to_open() {
         let key = SealingPrivateKey::generate().unwrap();
         let public = HpkePublicKey(key.public().as_bytes().to_vec());
         let (enc, ciphertext) = SUITE.seal(b"c", b"c", b"secret", &public).unwrap();
@@ -189,23 +190,23 @@ mod tests {
     }
 
     #[test]
-    fn two_seals_of_one_secret_differ() {
+    fn sealing_is_randomised() {
         let key = SealingPrivateKey::generate().unwrap();
         let seal = || seal_to(&key.public(), b"c", b"secret").unwrap();
         assert_ne!(seal(), seal());
     }
 
     #[test]
-    fn a_key_of_another_length_or_order_is_refused() {
+    fn wrong_length_or_low_order_key_is_rejected() {
         assert_eq!(SealingPublicKey::from_bytes(&[9; 31]).unwrap_err(), SealingError::Key);
         assert_eq!(SealingPrivateKey::from_bytes(&[9; 33]).unwrap_err(), SealingError::Key);
-        // The point of small order would give every sender the same shared secret.
+        // A low-order point would give every sender the same shared secret.
         let zero = SealingPublicKey::from_bytes(&[0; 32]).unwrap();
         assert_eq!(seal_to(&zero, b"c", b"secret").unwrap_err(), SealingError::Key);
     }
 
     #[test]
-    fn a_private_key_does_not_print() {
+    fn private_key_debug_is_redacted() {
         let key = SealingPrivateKey::generate().unwrap();
         assert_eq!(format!("{key:?}"), "SealingPrivateKey([redacted])");
     }

@@ -1,4 +1,4 @@
-//! Signs and verifies the head of an audit log, for readers of an exported copy.
+//! Signs and verifies the head of an audit log, so that an exported copy can be authenticated.
 
 use rustls::SignatureScheme;
 use rustls_pki_types::{CertificateDer, UnixTime};
@@ -11,9 +11,9 @@ use crate::verify::{ServerVerifier, VerifyError};
 /// A server's signature and its certificate chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerSignature {
-    /// Its certificates, DER, the leaf first.
+    /// The server's DER certificates, leaf first.
     pub chain: Vec<Vec<u8>>,
-    /// ECDSA on P-256 with SHA-256, ASN.1.
+    /// The ECDSA P-256 SHA-256 signature in ASN.1.
     pub signature: Vec<u8>,
 }
 
@@ -24,7 +24,7 @@ impl IdentityCell {
     /// Signs the head of an audit log with this server's key.
     ///
     /// # Errors
-    /// If the key is not one of P-256.
+    /// Fails if the key is not a P-256 key.
     pub fn sign_audit_head(&self, head: &[u8]) -> Result<ServerSignature, IdentityError> {
         let own = self.certified_key();
         let unusable = |why: &str| IdentityError::Key(rustls::Error::General(why.to_owned()));
@@ -40,7 +40,8 @@ impl ServerVerifier {
     /// must have been valid at `then`.
     ///
     /// # Errors
-    /// [`VerifyError`].
+    /// Returns a [`VerifyError`] if the chain or signature is invalid, or the signer is not a
+    /// voter.
     pub fn check_audit_head(&self, head: &[u8], signed: &ServerSignature, then: UnixTime) -> Result<Peer, VerifyError> {
         let chain: Vec<CertificateDer<'_>> =
             signed.chain.iter().map(|der| CertificateDer::from(der.as_slice())).collect();
@@ -67,7 +68,7 @@ mod tests {
     use crate::verify::Anchor;
 
     #[test]
-    fn only_a_voters_signature_of_the_same_head_is_accepted() {
+    fn audit_head_requires_matching_voter_signature() {
         let fleet = mk_fleet();
         let verifier = ServerVerifier::new(Anchor::Root(fleet.root.der().clone())).expecting_fleet(FLEET);
         let signed_by = |role, votes: bool| {

@@ -1,16 +1,17 @@
-//! A snapshot of etcd as it leaves its machine, and as servers store it. Format 1 (2026-12):
+//! The encrypted format in which etcd snapshots are uploaded and stored. Format 1 (2026-12):
 //!
 //! ```text
 //! encrypted = enc:32 content-key:48 chunk…
 //! plaintext = length:u16be encryption-configuration length:u16be key-digests database
 //! ```
 //!
-//! Each snapshot has an X25519 key pair of its own, made by a voter. A random content key is sealed
-//! to it ([`crate::sealing`]), and encrypts the chunks with AES-256-GCM. Each chunk has 64 KiB of
-//! plaintext, except the last one, which has less. The nonce is the chunk's number and whether it
-//! is the last (the STREAM construction), so a changed, moved or missing chunk is noticed.
+//! A voter generates an X25519 key pair for each snapshot. A random content key is sealed to that
+//! key ([`crate::sealing`]) and encrypts the chunks with AES-256-GCM. Each chunk has 64 KiB of
+//! plaintext, except the last, which is shorter. The nonce consists of the chunk number and a
+//! last-chunk flag (the STREAM construction), so modified, reordered or missing chunks are
+//! detected.
 //!
-//! Whoever knows the public key can encrypt. The sender is authenticated by TLS.
+//! Anyone with the public key can encrypt. TLS authenticates the sender.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rustls_pki_types::{CertificateDer, SubjectPublicKeyInfoDer, pem::PemObject as _};
@@ -24,19 +25,19 @@ const CONTEXT: &[u8] = b"muster/etcd-snapshot/v1";
 const KEY_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
 const HEADER_BYTES: usize = 2 * KEY_BYTES + TAG_BYTES;
-/// Plaintext bytes of a chunk.
+/// The plaintext size of a full chunk, in bytes.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Why a snapshot was not encrypted, or does not open.
+/// An error from encrypting or decrypting an etcd snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// The key is not usable, or the system has no randomness.
+    /// The key is invalid, or the system's random number generator failed.
     #[error("the key of the snapshot is not usable")]
     Key,
-    /// The encrypted bytes were changed or cut off, or the key is that of another snapshot.
+    /// The ciphertext was modified or truncated, or the key belongs to another snapshot.
     #[error("the snapshot is damaged, cut off, or was encrypted for another key")]
     Altered,
-    /// The preamble does not fit the first chunk.
+    /// The preamble does not fit in the first chunk.
     #[error("the API server's encryption configuration must be smaller than 63 KiB")]
     Configuration,
 }
@@ -44,8 +45,9 @@ pub enum SnapshotError {
 /// The files in `/etc/kubernetes/pki` whose keys must be the same after a restore.
 pub const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", "sa.pub"];
 
-/// Hashes the set of public keys in a PEM file of certificates or keys. Their order and a renewal
-/// with the same key do not change the result. A file in another format is hashed as it is.
+/// Hashes the set of public keys in a PEM file of certificates or keys. The result does not depend
+/// on their order, and survives a renewal with the same key. Other file formats are hashed as they
+/// are.
 #[must_use]
 pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
     let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
@@ -55,11 +57,11 @@ pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
     Sha256::digest(if pins.is_empty() { pem.trim_ascii() } else { &pins }).into()
 }
 
-/// The plaintext that comes before the database.
+/// The metadata that precedes the database in a snapshot's plaintext.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Preamble {
-    /// The file that the API server's `--encryption-provider-config` names; empty if there is none.
-    /// Its path is left out, so that a control plane cannot choose where a restore writes.
+    /// The contents of the API server's `--encryption-provider-config` file, or empty if there is
+    /// none. The path is omitted so that a control plane node cannot choose where a restore writes.
     pub encryption_configuration: Zeroizing<Vec<u8>>,
     /// The [`public_keys_digest`] of each of [`PUBLIC_KEY_FILES`] on the machine, in that order.
     pub key_digests: Vec<[u8; 32]>,
@@ -69,7 +71,7 @@ impl Preamble {
     /// Encodes the preamble.
     ///
     /// # Errors
-    /// [`SnapshotError::Configuration`].
+    /// Returns [`SnapshotError::Configuration`] if it does not fit in the first chunk.
     pub fn encode(&self) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
         let parts = [self.encryption_configuration.as_slice(), self.key_digests.as_flattened()];
         let mut plain = Zeroizing::new(Vec::with_capacity(4 + parts[0].len() + parts[1].len()));
@@ -80,10 +82,10 @@ impl Preamble {
         if plain.len() <= CHUNK_BYTES { Ok(plain) } else { Err(SnapshotError::Configuration) }
     }
 
-    /// Splits the first plaintext of a snapshot into the preamble and the start of the database.
+    /// Splits the start of a snapshot's plaintext into the preamble and the first database bytes.
     ///
     /// # Errors
-    /// [`SnapshotError::Configuration`] if the preamble does not end in the first chunk.
+    /// Returns [`SnapshotError::Configuration`] if the preamble does not end in the first chunk.
     pub fn split(plain: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
         fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
             let (length, rest) = bytes.split_first_chunk()?;
@@ -99,20 +101,20 @@ impl Preamble {
     }
 }
 
-/// The size of so many bytes of plaintext when they are encrypted.
+/// Returns the encrypted size of a snapshot with `plain` bytes of plaintext.
 #[must_use]
 pub const fn encrypted_bytes(plain: u64) -> u64 {
     HEADER_BYTES as u64 + plain + (plain / CHUNK_BYTES as u64 + 1) * TAG_BYTES as u64
 }
 
-/// The size of the plaintext in so many encrypted bytes.
+/// Returns the plaintext size of a snapshot with `encrypted` bytes of ciphertext.
 #[must_use]
 pub const fn plain_bytes(encrypted: u64) -> u64 {
     let chunks = encrypted.saturating_sub(HEADER_BYTES as u64);
     chunks.saturating_sub((chunks / (CHUNK_BYTES + TAG_BYTES) as u64 + 1) * TAG_BYTES as u64)
 }
 
-/// A content key, and the number of its next chunk.
+/// The chunk cipher: a content key and the next chunk number.
 struct Chunks {
     key: LessSafeKey,
     next: u64,
@@ -146,7 +148,7 @@ impl Chunks {
     }
 }
 
-/// Encrypts a snapshot piece by piece.
+/// Encrypts a snapshot incrementally.
 pub struct Encryptor {
     chunks: Chunks,
     header: Vec<u8>,
@@ -154,10 +156,10 @@ pub struct Encryptor {
 }
 
 impl Encryptor {
-    /// Begins a snapshot for that key.
+    /// Starts encrypting a snapshot to `public`.
     ///
     /// # Errors
-    /// [`SnapshotError::Key`].
+    /// Returns [`SnapshotError::Key`] if the key is invalid or no content key can be generated.
     pub fn new(public: &SealingPublicKey) -> Result<Self, SnapshotError> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         aws_lc_rs::rand::fill(key.as_mut_slice()).map_err(|_| SnapshotError::Key)?;
@@ -166,11 +168,11 @@ impl Encryptor {
         Ok(Self { chunks: Chunks::new(key.as_slice())?, header, waiting: Zeroizing::default() })
     }
 
-    /// Takes more plaintext, and returns the encrypted bytes that are ready. Nothing may follow the
-    /// call with `is_last`.
+    /// Appends plaintext and returns the ciphertext that is ready. Do not call this again after
+    /// passing `is_last`.
     ///
     /// # Errors
-    /// [`SnapshotError::Key`].
+    /// Returns [`SnapshotError::Key`] if encryption fails.
     pub fn push(&mut self, plain: &[u8], is_last: bool) -> Result<Vec<u8>, SnapshotError> {
         let all = Zeroizing::new([self.waiting.as_slice(), plain].concat());
         let (mut out, mut full) = (std::mem::take(&mut self.header), all.chunks_exact(CHUNK_BYTES));
@@ -183,7 +185,7 @@ impl Encryptor {
     }
 }
 
-/// Decrypts a snapshot piece by piece.
+/// Decrypts a snapshot incrementally.
 pub struct Decryptor {
     private: SealingPrivateKey,
     chunks: Option<Chunks>,
@@ -191,17 +193,18 @@ pub struct Decryptor {
 }
 
 impl Decryptor {
-    /// Begins a snapshot that was encrypted for that key.
+    /// Starts decrypting a snapshot with `private`.
     #[must_use]
     pub const fn new(private: SealingPrivateKey) -> Self {
         Self { private, chunks: None, waiting: Vec::new() }
     }
 
-    /// Takes more encrypted bytes, and returns the plaintext that is verified. The snapshot is
-    /// whole only if the call with `is_last` succeeds.
+    /// Appends ciphertext and returns the plaintext that has been authenticated. The snapshot is
+    /// complete only if the call with `is_last` succeeds.
     ///
     /// # Errors
-    /// [`SnapshotError::Altered`].
+    /// Returns [`SnapshotError::Altered`] if the ciphertext is modified, truncated or for another
+    /// key.
     pub fn push(&mut self, encrypted: &[u8], is_last: bool) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
         self.waiting.extend_from_slice(encrypted);
         if self.chunks.is_none() && self.waiting.len() >= HEADER_BYTES {
@@ -246,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_of_any_size_opens_and_has_the_size_that_was_announced() {
+    fn snapshot_round_trips_with_predicted_size() {
         let key = SealingPrivateKey::generate().unwrap();
         for size in [0, 1, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1, 3 * CHUNK_BYTES] {
             let encrypted = encrypt(&key, &vec![7; size]);
@@ -257,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_that_is_cut_changed_or_reordered_does_not_open() {
+    fn truncated_modified_or_reordered_snapshot_is_rejected() {
         let (key, full) = (SealingPrivateKey::generate().unwrap(), CHUNK_BYTES + TAG_BYTES);
         let whole = encrypt(&key, &vec![7; 2 * CHUNK_BYTES + 9]);
         for end in [0, 40, HEADER_BYTES, HEADER_BYTES + full, HEADER_BYTES + 2 * full, whole.len() - 1] {
@@ -275,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn a_preamble_round_trips_and_must_fit_the_first_chunk() {
+    fn preamble_round_trips_and_must_fit_first_chunk() {
         let full = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests: vec![[1; 32], [2; 32]] };
         for given in [Preamble::default(), full.clone()] {
             let plain = [given.encode().unwrap().as_slice(), b"db"].concat();
@@ -288,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_of_a_pem_file_changes_only_with_its_set_of_keys() {
+    fn pem_digest_depends_only_on_key_set() {
         let [one, other] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
         let certificate =
             |name: &str, key| rcgen::CertificateParams::new([name.to_owned()]).unwrap().self_signed(key).unwrap().pem();

@@ -1,4 +1,4 @@
-//! Identities: `spiffe://<fleet>/<role>/<id>`, in the one URI name of a certificate.
+//! SPIFFE IDs of the form `spiffe://<fleet>/<role>/<id>`, stored as a certificate's only URI SAN.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,25 +8,26 @@ use x509_parser::{certificate::X509Certificate, extensions::GeneralName};
 
 use crate::x509::{self, NotACertificate};
 
-/// Longest fleet and longest id, in bytes: the longest name that DNS, and so Kubernetes, allows.
+/// The maximum length of a fleet ID or entity ID in bytes, which is the limit for DNS and
+/// Kubernetes names.
 const NAME_BYTES_MAX: usize = 253;
 
-/// What a certificate's holder is to the fleet.
+/// The role of a certificate's holder in the fleet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// A member of the Raft group.
     Server,
     /// A machine that runs the agent.
     Node,
-    /// A person or a pipeline that gives commands.
+    /// A user: a person or pipeline that calls the administration API.
     Operator,
 }
 
 impl Role {
-    /// Every role, in the order of their listeners.
+    /// All roles, in the order of their listeners.
     pub const ALL: [Role; 3] = [Role::Server, Role::Node, Role::Operator];
 
-    /// The word in the identity.
+    /// Returns the role's path segment in a SPIFFE ID.
     pub const fn as_str(self) -> &'static str {
         match self {
             Role::Server => "server",
@@ -42,7 +43,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// Who a certificate speaks for.
+/// The identity of a certificate's holder: a fleet, a role and an ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SpiffeId {
     fleet: String,
@@ -51,24 +52,23 @@ pub struct SpiffeId {
 }
 
 impl SpiffeId {
-    /// The identity of `id` as `role` in `fleet`.
+    /// Creates the identity of `id` with `role` in `fleet`.
     ///
     /// # Errors
-    /// [`SpiffeError::Name`] unless both names have 1 to 253 characters of `a-z 0-9 . -`, begin and
-    /// end with a letter or digit and have no empty part between dots. UUIDs and DNS names in lower
-    /// case pass.
+    /// Returns [`SpiffeError::Name`] unless both names have 1 to 253 characters from `a-z 0-9 . -`,
+    /// start and end with a letter or digit, and have no consecutive dots. Lower-case UUIDs and DNS
+    /// names are valid.
     pub fn new(fleet: &str, role: Role, id: &str) -> Result<Self, SpiffeError> {
         check_name(fleet)?;
         check_name(id)?;
         Ok(Self { fleet: fleet.to_owned(), role, id: id.to_owned() })
     }
 
-    /// The identity that a certificate carries. Its DNS and IP names do not matter; its URI name
-    /// must be the only one.
+    /// Extracts the identity from a certificate's URI SAN. DNS and IP SANs are ignored.
     ///
     /// # Errors
-    /// If there is no certificate, not exactly one URI name, or the name is no identity of this
-    /// form.
+    /// Fails if the certificate is malformed, does not have exactly one URI SAN, or the URI is not
+    /// a valid identity.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, SpiffeError> {
         Self::of_parsed(&x509::parse(certificate)?)
     }
@@ -86,17 +86,17 @@ impl SpiffeId {
         }
     }
 
-    /// The fleet id.
+    /// Returns the fleet ID.
     pub fn fleet(&self) -> &str {
         &self.fleet
     }
 
-    /// The role.
+    /// Returns the role.
     pub const fn role(&self) -> Role {
         self.role
     }
 
-    /// The server's, node's or operator's own id, unique in its role and fleet.
+    /// Returns the ID of the server, node or user, which is unique within its role and fleet.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -133,28 +133,28 @@ fn check_name(name: &str) -> Result<(), SpiffeError> {
     if good { Ok(()) } else { Err(SpiffeError::Name) }
 }
 
-/// Why a certificate or a text names nobody. No variant repeats the text: it may come from an
-/// attacker.
+/// The error returned when a certificate or string has no valid SPIFFE ID. No variant includes the
+/// input, which may come from an attacker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SpiffeError {
-    /// Not `spiffe://<fleet>/<role>/<id>`.
+    /// The URI does not have the form `spiffe://<fleet>/<role>/<id>`.
     #[error("an identity has the form spiffe://<fleet>/<role>/<id>")]
     Form,
     /// The role is unknown.
     #[error("the role of an identity is server, node or operator")]
     Role,
-    /// A fleet or id with a bad character, an empty part or a bad length.
+    /// The fleet or ID has an invalid character, an empty part or an invalid length.
     #[error(
         "a fleet or id in an identity has 1 to 253 characters of a-z, 0-9, '.' and '-', and starts and ends with a letter or digit"
     )]
     Name,
-    /// Not exactly one URI name in the certificate.
+    /// The certificate does not have exactly one URI SAN.
     #[error("a certificate must carry exactly one URI name, this one carries {count}")]
     UriCount {
-        /// URI names found.
+        /// The number of URI SANs found.
         count: usize,
     },
-    /// The bytes are no certificate, or its alternative names cannot be read.
+    /// The certificate or its SAN extension is malformed.
     #[error(transparent)]
     Certificate(#[from] NotACertificate),
 }
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_identity_survives_text() {
+    fn spiffe_id_round_trips_through_text() {
         for text in [
             "spiffe://4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c/server/1",
             "spiffe://fleet.example.org/node/rack1-node7.lan",
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_of_another_form_is_refused() {
+    fn malformed_spiffe_id_is_rejected() {
         for text in [
             "",
             "spiffe://f/node",
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_could_be_read_in_two_ways_are_refused() {
+    fn ambiguous_names_are_rejected() {
         let long = "a".repeat(254);
         for name in
             ["", "A", "a b", "a_b", "a%2fb", ".a", "a.", "-a", "a-", "a..b", "a\0", "é", "a?x", "a#x", "a@b", &long]
@@ -212,13 +212,13 @@ mod tests {
     }
 
     #[test]
-    fn the_one_uri_name_of_a_certificate_is_its_identity() {
+    fn identity_is_read_from_uri_san() {
         let id = SpiffeId::of_certificate(&mk_certificate(&["spiffe://f/node/n"])).unwrap();
         assert_eq!(id, SpiffeId::new("f", Role::Node, "n").unwrap());
     }
 
     #[test]
-    fn a_certificate_with_no_or_two_uri_names_is_nobody() {
+    fn certificate_must_have_exactly_one_uri_san() {
         let none = SpiffeId::of_certificate(&mk_certificate(&[]));
         assert_eq!(none, Err(SpiffeError::UriCount { count: 0 }));
         let two = SpiffeId::of_certificate(&mk_certificate(&["spiffe://f/node/n", "https://x"]));

@@ -1,20 +1,20 @@
-//! The proof of possession at enrolment: a machine signs a statement with the key that it wants
+//! Proof of possession at enrolment: a machine signs a statement with the key that it wants
 //! certified.
 //!
-//! ECDSA on P-256 with SHA-256, ASN.1 signatures, over a domain that names the [`Purpose`], such as
-//! `"muster/enrolment/v1\0"`, and the statement's bytes. The statement (nonce, CSR, sealing key,
-//! hardware facts) is made by the callers; here it is bytes, signed and verified as sent.
+//! Signatures are ECDSA P-256 with SHA-256 in ASN.1. They cover a domain separator for the
+//! [`Purpose`], such as `"muster/enrolment/v1\0"`, followed by the statement. Callers build the
+//! statement (nonce, CSR, sealing key and hardware facts). This module treats it as opaque bytes.
 
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey};
 
-/// What a statement is signed for. Each purpose has its own domain separator, so a signature is not
-/// valid for another purpose, or in TLS or a CSR.
+/// The purpose of a signed statement. Each purpose has its own domain separator, so a signature
+/// cannot be reused for another purpose, in TLS or in a CSR.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    /// A machine that enrols.
+    /// The enrolment of a machine.
     Machine,
-    /// A server that asks to join the fleet's servers.
+    /// A server's request to join the fleet.
     Server,
 }
 
@@ -26,14 +26,14 @@ impl Purpose {
         }
     }
 
-    /// The bytes that are signed.
+    /// Returns the bytes to sign: the domain separator followed by `statement`.
     pub(crate) fn bound(self, statement: &[u8]) -> Vec<u8> {
         [self.domain(), statement].concat()
     }
 }
 
-/// A DER SubjectPublicKeyInfo of a P-256 key up to its point: id-ecPublicKey, prime256v1, a bit
-/// string of 66 bytes, and the mark of an uncompressed point (RFC 5480).
+/// The fixed prefix of a P-256 key's DER SubjectPublicKeyInfo: id-ecPublicKey, prime256v1, the
+/// header of a 66-byte bit string, and the uncompressed point marker (RFC 5480).
 pub(crate) const P256_SPKI_PREFIX: [u8; 27] = [
     0x30, 0x59, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce,
     0x3d, 0x03, 0x01, 0x07, 0x03, 0x42, 0x00, 0x04,
@@ -43,15 +43,15 @@ const P256_SPKI_BYTES: usize = 91;
 /// Signs a machine's `statement` with a P-256 key in PKCS#8 DER.
 ///
 /// # Errors
-/// [`StatementError::PrivateKey`] if the key is of another kind.
+/// Returns [`StatementError::PrivateKey`] if the key is not a P-256 key.
 pub fn sign(key_pkcs8_der: &[u8], statement: &[u8]) -> Result<Vec<u8>, StatementError> {
     sign_for(Purpose::Machine, key_pkcs8_der, statement)
 }
 
-/// As [`sign`], for any purpose.
+/// Signs `statement` like [`sign`], but for the given purpose.
 ///
 /// # Errors
-/// As [`sign`].
+/// See [`sign`].
 pub fn sign_for(purpose: Purpose, key_pkcs8_der: &[u8], statement: &[u8]) -> Result<Vec<u8>, StatementError> {
     let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, key_pkcs8_der)
         .map_err(|_| StatementError::PrivateKey)?;
@@ -63,17 +63,17 @@ pub fn sign_for(purpose: Purpose, key_pkcs8_der: &[u8], statement: &[u8]) -> Res
 /// Verifies that the holder of the key `spki_der` signed a machine's `statement`.
 ///
 /// # Errors
-/// [`StatementError::PublicKey`] unless the key is a P-256 key in its one DER form with an
-/// uncompressed point, so that one key has one fingerprint; [`StatementError::Signature`] if the
-/// signature is not this key's over this statement.
+/// Returns [`StatementError::PublicKey`] unless the key is a P-256 key in canonical DER with an
+/// uncompressed point, which ensures that each key has one fingerprint. Returns
+/// [`StatementError::Signature`] if the signature is invalid.
 pub fn verify(spki_der: &[u8], statement: &[u8], signature: &[u8]) -> Result<(), StatementError> {
     verify_for(Purpose::Machine, spki_der, statement, signature)
 }
 
-/// As [`verify`], for any purpose.
+/// Verifies `statement` like [`verify`], but for the given purpose.
 ///
 /// # Errors
-/// As [`verify`].
+/// See [`verify`].
 pub fn verify_for(purpose: Purpose, spki_der: &[u8], statement: &[u8], signature: &[u8]) -> Result<(), StatementError> {
     let point = p256_point(spki_der)?;
     UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, point)
@@ -81,21 +81,22 @@ pub fn verify_for(purpose: Purpose, spki_der: &[u8], statement: &[u8], signature
         .map_err(|_| StatementError::Signature)
 }
 
-/// Checks that `spki_der` is a P-256 key in its one DER form.
+/// Checks that `spki_der` is a P-256 key in canonical DER with an uncompressed point.
 ///
 /// # Errors
-/// [`StatementError::PublicKey`].
+/// Returns [`StatementError::PublicKey`] for any other key or encoding.
 pub fn check_key(spki_der: &[u8]) -> Result<(), StatementError> {
     p256_point(spki_der).map(|_| ())
 }
 
 fn p256_point(spki_der: &[u8]) -> Result<&[u8], StatementError> {
     let good = spki_der.len() == P256_SPKI_BYTES && spki_der.starts_with(&P256_SPKI_PREFIX);
-    // The mark of an uncompressed point is the last byte of the prefix and the first of the point.
+    // The uncompressed point marker is both the last byte of the prefix and the first byte of the
+    // point.
     if good { Ok(&spki_der[P256_SPKI_PREFIX.len() - 1..]) } else { Err(StatementError::PublicKey) }
 }
 
-/// Why a statement could not be signed or verified.
+/// An error from signing or verifying a statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
     /// The private key is not usable.
@@ -104,7 +105,7 @@ pub enum StatementError {
     /// The public key is not usable.
     #[error("the identity key must be a P-256 key with an uncompressed point")]
     PublicKey,
-    /// The signature does not fit.
+    /// The signature is invalid.
     #[error("the statement was not signed with the key it names")]
     Signature,
     /// The token's signature is not valid.
@@ -125,14 +126,14 @@ mod tests {
     }
 
     #[test]
-    fn a_signed_statement_verifies() {
+    fn signed_statement_verifies() {
         let (key, spki) = mk_key();
         let signature = sign(key.serialized_der(), b"statement").unwrap();
         verify(&spki, b"statement", &signature).unwrap();
     }
 
     #[test]
-    fn another_statement_key_or_signature_does_not_verify() {
+    fn wrong_statement_key_or_signature_is_rejected() {
         let (key, spki) = mk_key();
         let (_, other) = mk_key();
         let signature = sign(key.serialized_der(), b"statement").unwrap();
@@ -143,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_signature_made_without_the_domain_does_not_verify() {
+    fn signature_without_domain_separator_is_rejected() {
         let (key, spki) = mk_key();
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, key.serialized_der()).unwrap();
         let signature = pair.sign(&SystemRandom::new(), b"statement").unwrap();
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_machine_signed_proves_nothing_of_a_server() {
+    fn signature_is_bound_to_its_purpose() {
         let (key, spki) = mk_key();
         for (signed, asked) in [(Purpose::Machine, Purpose::Server), (Purpose::Server, Purpose::Machine)] {
             let signature = sign_for(signed, key.serialized_der(), b"statement").unwrap();
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_p256_key_in_its_one_form_is_accepted() {
+    fn only_canonical_p256_keys_are_accepted() {
         let p384 = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
         let ed25519 = KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap();
         assert_eq!(sign(p384.serialized_der(), b"s"), Err(StatementError::PrivateKey));
@@ -173,7 +174,7 @@ mod tests {
         check_key(&spki).unwrap();
         spki.push(0);
         assert_eq!(check_key(&spki), Err(StatementError::PublicKey));
-        // The same point, compressed: another fingerprint for the same key.
+        // The compressed form of the same point would give the key a second fingerprint.
         let mut compressed = spki[..59].to_vec();
         (compressed[1], compressed[24], compressed[26]) = (0x39, 0x22, 0x02);
         assert_eq!(check_key(&compressed), Err(StatementError::PublicKey));

@@ -1,4 +1,4 @@
-//! A fleet's certificates for tests, and any that break a rule.
+//! Test fixtures for building valid and invalid fleet certificates.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, SanType,
@@ -10,7 +10,7 @@ use crate::identity::TlsIdentity;
 use crate::spiffe::Role;
 
 pub(crate) const FLEET: &str = "4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c";
-/// The moment of every test, seconds since 1970.
+/// The fixed current time of all tests, in seconds since the Unix epoch.
 pub(crate) const NOW_S: u64 = 1_800_000_000;
 
 pub(crate) type Authority = CertifiedIssuer<'static, KeyPair>;
@@ -19,7 +19,7 @@ pub(crate) fn now() -> UnixTime {
     at(0)
 }
 
-/// The moment `seconds` after [`NOW_S`].
+/// Returns the time `seconds` after [`NOW_S`].
 pub(crate) fn at(seconds: u64) -> UnixTime {
     UnixTime::since_unix_epoch(std::time::Duration::from_secs(NOW_S + seconds))
 }
@@ -28,7 +28,7 @@ fn moment(hours_from_now: i64) -> OffsetDateTime {
     OffsetDateTime::from_unix_timestamp(NOW_S as i64).unwrap() + Duration::hours(hours_from_now)
 }
 
-/// Parameters valid from one hour before to `hours` after the moment of the tests.
+/// Returns certificate parameters valid from 1 hour before to `hours` after [`NOW_S`].
 pub(crate) fn mk_params(name: &str, hours: i64) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
@@ -57,7 +57,7 @@ pub(crate) fn mk_intermediate(root: &Authority, role: Role, hours: i64) -> Autho
     Authority::signed_by(params, KeyPair::generate().unwrap(), root).unwrap()
 }
 
-/// Parameters of the leaf of `id`, to be spoiled by a test.
+/// Returns valid leaf parameters for `id`, which a test can then modify.
 pub(crate) fn mk_leaf_params(role: Role, id: &str) -> CertificateParams {
     let mut params = mk_params(id, 24);
     params.extended_key_usages = usages(role);
@@ -80,7 +80,7 @@ pub(crate) fn mk_leaf(params: &CertificateParams, issuer: &Authority) -> Leaf {
     Leaf { der, key }
 }
 
-/// The whole of one fleet.
+/// The root and intermediate CAs of a test fleet.
 pub(crate) struct Fleet {
     pub(crate) root: Authority,
     pub(crate) server: Authority,
@@ -111,7 +111,7 @@ impl Fleet {
         mk_leaf(&mk_leaf_params(role, id), self.issuer(role))
     }
 
-    /// What a server of this fleet shows after its leaf.
+    /// Returns the certificates that a server of this fleet presents after its leaf.
     pub(crate) fn rest(&self) -> Vec<CertificateDer<'static>> {
         vec![self.server.der().clone(), self.root.der().clone()]
     }

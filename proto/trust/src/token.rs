@@ -1,9 +1,8 @@
-//! Tokens that admit a machine or a server: `mst-<id>-<secret>`. A token is a signing key. Its
-//! holder signs a statement with it and never sends the token itself. So neither an intermediate
-//! server nor a copy of the fleet's state can use it.
+//! Tokens that admit a machine or server: `mst-<id>-<secret>`. A token is used as a signing key and
+//! is never sent, so neither an intermediary nor a copy of the fleet's state can reuse it.
 //!
-//! The key is Ed25519 (RFC 8032), its seed the SHA-256 of `"muster/token/v1\0"` and the token's
-//! text. The fleet keeps the SHA-256 of the public key.
+//! The key is Ed25519 (RFC 8032). Its seed is the SHA-256 of `"muster/token/v1\0"` and the token
+//! text. The fleet stores the SHA-256 of the public key.
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use sha2::{Digest as _, Sha256};
@@ -11,13 +10,13 @@ use zeroize::Zeroizing;
 
 use crate::statement::{Purpose, StatementError};
 
-/// What every enrolment token and every server token begins with.
+/// The prefix of all enrolment tokens and server tokens.
 pub const TOKEN_PREFIX: &str = "mst-";
 
-/// Characters of a token's id.
+/// The length of a token's ID in characters.
 pub const TOKEN_ID_LENGTH: usize = 8;
 
-/// Characters of its secret part.
+/// The length of a token's secret in characters.
 pub const TOKEN_SECRET_LENGTH: usize = 32;
 
 /// Finds the token in `text`, which may be the whole output of the command that created it. Returns
@@ -27,7 +26,7 @@ pub fn find_token(text: &str) -> &str {
     text.split_whitespace().find(|word| word.starts_with(TOKEN_PREFIX)).unwrap_or(text.trim())
 }
 
-/// The public part of a token; `None` if it is malformed.
+/// Returns a token's public ID, or `None` if the token is malformed.
 pub fn token_id(token: &str) -> Option<&str> {
     let is_part = |part: &str, length: usize| {
         part.len() == length && part.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
@@ -36,7 +35,7 @@ pub fn token_id(token: &str) -> Option<&str> {
     (is_part(id, TOKEN_ID_LENGTH) && is_part(secret, TOKEN_SECRET_LENGTH)).then_some(id)
 }
 
-/// SHA-256 of a token's public key: what a fleet keeps of it.
+/// Returns the SHA-256 of a token's public key, which is the form that the fleet stores.
 pub fn token_key_sha256(token: &str) -> [u8; 32] {
     Sha256::digest(key(token).public_key()).into()
 }
@@ -50,7 +49,7 @@ fn key(token: &str) -> Ed25519KeyPair {
 /// Proof that the author of a statement holds a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenProof {
-    /// The token's id; empty if it is malformed.
+    /// The token ID. Empty if the token is malformed.
     pub id: String,
     /// The token's public key, 32 bytes.
     pub public_key: Vec<u8>,
@@ -69,11 +68,11 @@ impl TokenProof {
         }
     }
 
-    /// Verifies the signature over this statement and purpose. Returns the SHA-256 of the public
-    /// key.
+    /// Verifies the signature over this statement and purpose, and returns the SHA-256 of the
+    /// public key.
     ///
     /// # Errors
-    /// [`StatementError::Token`].
+    /// Returns [`StatementError::Token`] if the signature is invalid.
     pub fn verify(&self, purpose: Purpose, statement: &[u8]) -> Result<[u8; 32], StatementError> {
         let key = UnparsedPublicKey::new(&ED25519, &self.public_key);
         key.verify(&purpose.bound(statement), &self.signature).map_err(|_| StatementError::Token)?;
@@ -88,7 +87,7 @@ mod tests {
     const TOKEN: &str = "mst-abcd1234-aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
     #[test]
-    fn a_token_is_found_in_what_a_shell_makes_of_it() {
+    fn find_token_extracts_token_from_shell_output() {
         for text in [
             "mst-a-b",
             "mst-a-b\r\n",
@@ -102,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn the_id_is_that_of_a_whole_token() {
+    fn token_id_requires_well_formed_token() {
         assert_eq!(token_id(TOKEN), Some("abcd1234"));
         let secret = "b".repeat(32);
         for bad in [
@@ -119,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn who_holds_a_token_proves_it_for_one_statement_and_purpose() {
+    fn token_proof_is_bound_to_statement_and_purpose() {
         let proof = TokenProof::new(TOKEN, Purpose::Machine, b"statement");
         assert_eq!(proof.verify(Purpose::Machine, b"statement"), Ok(token_key_sha256(TOKEN)));
         assert_eq!(proof.verify(Purpose::Machine, b"statemenT"), Err(StatementError::Token));
@@ -130,9 +129,9 @@ mod tests {
         assert!(!format!("{proof:?}").contains("aaaa"), "the secret part is not in it");
     }
 
-    /// Frozen: a token made by one release is used with the next.
+    /// A token created by one release must work with the next.
     #[test]
-    fn a_token_has_the_same_key_in_every_release() {
+    fn token_key_derivation_is_stable() {
         let known = "9217d28413df6202952168f3c27dd16d29ff9256f9d5f1b2c3437a8ee79dbed9";
         assert_eq!(hex::encode(token_key_sha256(TOKEN)), known);
     }

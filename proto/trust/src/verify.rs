@@ -1,5 +1,5 @@
-//! Who may be at the other end: [`ServerVerifier`] for callers, [`RoleVerifier`] for listeners,
-//! which decide by [`CallerVerifier`].
+//! Certificate verification. Clients use [`ServerVerifier`]. Listeners use [`CallerVerifier`],
+//! which usually delegates to a [`RoleVerifier`].
 
 mod anchor;
 mod caller;
@@ -16,8 +16,8 @@ pub use role::RoleVerifier;
 pub use server::{CurrentVerifier, ServerVerifier};
 pub use successor::{SUCCESSOR, successor};
 
-/// The methods about handshake signatures, which rustls asks of both kinds of verifiers: TLS 1.3
-/// only, with the algorithms of `self.provider`.
+/// Implements the handshake signature methods that both rustls verifier traits require. Supports
+/// TLS 1.3 only, with the algorithms of `self.provider`.
 macro_rules! tls13_signatures {
     () => {
         fn verify_tls12_signature(

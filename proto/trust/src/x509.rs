@@ -1,4 +1,4 @@
-//! Reading certificates strictly: one certificate, nothing after it.
+//! Strict X.509 parsing that rejects trailing bytes, and date formatting.
 
 use rustls_pki_types::CertificateDer;
 use x509_parser::prelude::{ASN1Time, FromDer, X509Certificate};
@@ -15,13 +15,13 @@ pub(crate) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'
     }
 }
 
-/// A date for people.
+/// Formats a Unix time as a human-readable date and time.
 pub(crate) fn date(unix_s: u64) -> String {
     let date = i64::try_from(unix_s).ok().and_then(|seconds| ASN1Time::from_timestamp(seconds).ok());
     date.map_or_else(|| date_of_nothing(unix_s), |date| date.to_string())
 }
 
-/// The day of a moment, as in ISO 8601.
+/// Formats a Unix time as an ISO 8601 date.
 pub(crate) fn day(unix_s: u64) -> String {
     let date = i64::try_from(unix_s).ok().and_then(|seconds| ASN1Time::from_timestamp(seconds).ok());
     date.map_or_else(|| date_of_nothing(unix_s), |date| date.to_datetime().date().to_string())
@@ -31,7 +31,8 @@ fn date_of_nothing(unix_s: u64) -> String {
     format!("{unix_s} s after 1970")
 }
 
-/// Seconds of a certificate's date as milliseconds since 1970; dates before 1970 count as 1970.
+/// Converts a certificate timestamp from seconds to milliseconds since the Unix epoch. Earlier
+/// dates become 0.
 pub(crate) fn unix_ms(seconds: i64) -> u64 {
     u64::try_from(seconds).unwrap_or(0).saturating_mul(1000)
 }

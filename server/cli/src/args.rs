@@ -1,4 +1,4 @@
-//! The command-line arguments. Nothing here acts; the commands in `command` read these fields.
+//! Command-line argument definitions. The `command` module executes the parsed commands.
 
 mod audit;
 mod backup;
@@ -52,28 +52,28 @@ pub use server::{
 pub use token::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 pub use values::{Condition, LabelQuery, Since, Subject};
 
-/// Muster brings fleets of bare machines into Kubernetes.
+/// Provision and maintain Kubernetes clusters on bare metal
 #[derive(Debug, Parser)]
 #[command(name = "muster", version, disable_help_subcommand = true, arg_required_else_help = true)]
 pub struct Cli {
-    /// Options of every command.
+    /// The global options.
     #[command(flatten)]
     pub globals: Globals,
-    /// The command and its own options.
+    /// The subcommand and its options.
     #[command(subcommand)]
     pub command: Command,
 }
 
-/// Options that many commands share. `options.rs` lists which command accepts which.
+/// Options shared by many commands. `options.rs` defines which of them each command accepts.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Globals {
-    /// Context of the configuration file to use, instead of its current one
+    /// Context to use instead of the current context
     #[arg(long, global = true, value_name = "NAME", help_heading = "Global options")]
     pub context: Option<String>,
-    /// Cluster to act on; needed only when there is more than one
+    /// Cluster to act on; required only if there is more than one
     #[arg(long, global = true, value_name = "CLUSTER", help_heading = "Global options")]
     pub cluster: Option<String>,
-    /// Servers to call instead of those of the context, e.g. https://192.0.2.1:9445
+    /// Servers to call instead of the context's, e.g. https://192.0.2.1:9445
     #[arg(
         long,
         global = true,
@@ -83,10 +83,10 @@ pub struct Globals {
         help_heading = "Global options"
     )]
     pub server: Vec<String>,
-    /// File with the contexts [env: MUSTER_CONFIG] [default: ~/.config/muster/config.toml]
+    /// Client configuration file [env: MUSTER_CONFIG] [default: ~/.config/muster/config.toml]
     #[arg(long, global = true, value_name = "FILE", help_heading = "Global options")]
     pub config: Option<PathBuf>,
-    /// How the answer looks
+    /// Output format
     #[arg(
         short,
         long,
@@ -97,124 +97,123 @@ pub struct Globals {
         help_heading = "Global options"
     )]
     pub output: Format,
-    /// No colours (also NO_COLOR, and whenever standard output is no terminal)
+    /// Disable colours (implied by NO_COLOR, or if standard output is not a terminal)
     #[arg(long, global = true, help_heading = "Global options")]
     pub no_color: bool,
-    /// Only data and errors: no progress, no "Next:" lines
+    /// Print only data and errors, without progress or "Next:" hints
     #[arg(short, long, global = true, help_heading = "Global options")]
     pub quiet: bool,
-    /// Say which server is called
+    /// Print the address of the server being called
     #[arg(short, long, global = true, conflicts_with = "quiet", help_heading = "Global options")]
     pub verbose: bool,
-    /// End the whole command after this time, e.g. 30s [default: no limit, but 30s for each answer;
-    /// 30m for `wait`]
+    /// Timeout for the whole command, e.g. 30s [default: none, but 30s per response; 30m for
+    /// `wait`]
     #[arg(long, global = true, value_parser = values::duration, value_name = "DURATION", help_heading = "Global options")]
     pub timeout: Option<Duration>,
 }
 
-/// How an answer is written to standard output.
+/// The format of the data written to standard output.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// Columns for people.
+    /// Human-readable table.
     #[default]
     Table,
-    /// More columns.
+    /// Table with additional columns.
     Wide,
-    /// The protobuf message in its canonical JSON, with apiVersion and kind.
+    /// Canonical JSON of the protobuf message, with apiVersion and kind.
     Json,
-    /// The same as YAML.
+    /// The same content as JSON, in YAML.
     Yaml,
-    /// kind/id, one per line.
+    /// One kind/id per line.
     Name,
 }
 
-/// One command, or a group of them.
+/// A top-level command or command group.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run a server in the foreground; for the packaged service, use `server init`
     Serve(ServeArgs),
-    /// Watch simulated machines form a cluster; needs no machines and no root
+    /// Watch simulated machines form a cluster; needs no hardware or root access
     #[command(name = "demo")]
     Rehearse(RehearseArgs),
-    /// Work on the disk of a server that does not run
+    /// Back up or recover a stopped server from its data directory
     #[command(subcommand)]
     Storage(StorageCommand),
-    /// The whole fleet in one file, sealed to a key that stays here; or a look at such a file
+    /// Create or verify an encrypted backup of the fleet
     Backup(BackupArgs),
-    /// Fill an empty data directory from a backup: the fleet goes on under a new id
+    /// Restore a backup into an empty data directory, under a new fleet ID
     Restore(RestoreArgs),
-    /// Who did what, and who was given which secret: list, export, and verify an export
+    /// List, export and verify the audit log
     #[command(subcommand)]
     Audit(AuditCommand),
-    /// Create, import, apply, list and describe clusters
+    /// Create, import, upgrade and manage clusters
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Set kubectl up for a cluster; it then gets short-lived certificates by itself
+    /// Configure kubectl for a cluster, with automatically renewed certificates
     Kubeconfig(KubeconfigArgs),
-    /// List the members of a cluster's etcd, and take one out
+    /// List and remove members of a cluster's etcd
     #[command(subcommand)]
     Etcd(EtcdCommand),
-    /// The keys that secrets are sealed with: look at them, start a new one
+    /// Show or rotate the data keys that encrypt secrets
     #[command(subcommand)]
     Seal(SealCommand),
-    /// The root by which machines know the fleet: exchange it and all below it, after a voter was
-    /// broken into
+    /// Show or rotate the fleet's root and intermediate CAs
     #[command(subcommand)]
     Authority(AuthorityCommand),
-    /// Who commands the fleet: list, add and revoke operators; renew the own certificate
+    /// List, add and revoke users, or renew your own certificate
     #[command(subcommand)]
     Operator(OperatorCommand),
-    /// The fleets that this machine commands: take an operator's folder in, list them, choose one
+    /// Import, list and switch client contexts
     #[command(subcommand)]
     Context(ContextCommand),
     /// Set up this host's server; add, list, approve, promote and remove servers
     #[command(subcommand)]
     Server(ServerCommand),
-    /// A plain kubeadm join line that works now, for a machine without an agent (it holds a secret)
+    /// Print a kubeadm join command for a machine without an agent (contains a secret)
     JoinCommand(JoinCommandArgs),
-    /// sha256:… of every certificate in a file, as kubeadm wants it
+    /// Print the kubeadm CA pin (sha256:…) of each certificate in a file
     Pin(PinArgs),
-    /// Make, list, revoke and renew enrolment tokens
+    /// Create, list, revoke and renew enrolment tokens
     #[command(subcommand)]
     Token(TokenCommand),
-    /// List things
+    /// List nodes, clusters, pools, tokens, permits, servers or events
     Get(GetArgs),
-    /// List nodes, as `muster get nodes` does
+    /// List nodes (same as `muster get nodes`)
     #[command(hide = true, mut_arg("kind", help::of_nodes))]
     Nodes(GetArgs),
-    /// One thing in full, with its last events and the next action
+    /// Show details, recent events and the next step for a node, cluster or server
     Describe(DescribeArgs),
-    /// Watch the fleet in this terminal, or watch and manage it in a browser
+    /// Open the terminal or web dashboard
     Dashboard(DashboardArgs),
-    /// Whether all is well, and one screen of the fleet; ends with 9 if something needs a person
+    /// Show a fleet health summary; exits with 9 if manual action is needed
     Status,
-    /// What is wrong on this host and in its fleet, why it matters, and what mends it
+    /// Diagnose problems on this host and in its fleet, and suggest fixes
     Doctor(DoctorArgs),
-    /// An archive for somebody who is to help: how this host and the fleet are, without secrets
+    /// Create a support bundle with secrets redacted
     Support(SupportArgs),
-    /// Wait until a node or a cluster is as told
+    /// Wait until a node or cluster meets a condition
     Wait(WaitArgs),
-    /// What happened
+    /// List or watch events
     Events(EventsArgs),
-    /// What kubeadm said on a node
+    /// Print a node's kubeadm output
     Logs(LogsArgs),
-    /// List, approve, deny, retry, remove, lock and unlock nodes
+    /// List, approve, drain, remove and manage nodes
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Give a joined node a job; list jobs, and cancel one
+    /// Submit, list and cancel jobs on joined nodes
     #[command(subcommand)]
     Job(JobCommand),
-    /// List permits, and free one whose holder is gone
+    /// List maintenance permits, or force-release one
     #[command(subcommand)]
     Permit(PermitCommand),
-    /// Lines to paste into what boots the machines
+    /// Print boot or provisioning configuration that enrols machines
     Snippet(SnippetArgs),
-    /// Completion script of a shell
+    /// Print a shell completion script
     Completion(CompletionArgs),
-    /// Write the manual pages of muster and of muster-agent
+    /// Generate the man pages for muster and muster-agent
     Manual(ManualArgs),
-    /// Version of this program and of the server
+    /// Print the client and server versions
     Version(VersionArgs),
-    /// Help on a command, on `options` or on `exit-codes`
+    /// Show help for a command, or for the topics `options` and `exit-codes`
     Help(HelpArgs),
 }

@@ -1,5 +1,5 @@
-//! How a command reaches a server: mutual TLS with the fleet's pin as the only anchor, the voters
-//! of the context in order.
+//! The admin API client. Connects over mutual TLS, trusts only the fleet's pinned root CA, and
+//! tries the context's voters in order.
 
 pub(super) mod address;
 mod connect;

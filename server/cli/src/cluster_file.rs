@@ -1,8 +1,8 @@
-//! `cluster.yaml`: what people keep in git. Unknown keys are errors; only kubeadm's own fields are
-//! free.
+//! Reads and writes `cluster.yaml`, the cluster definition that users keep in version control.
+//! Unknown keys are errors, except within kubeadm's own fields.
 //!
-//! Faults name file, line and column and show the line. What Kubernetes would refuse late is
-//! refused here already; the server checks everything again.
+//! Errors include the file, line, column and source line. Values that Kubernetes would reject later
+//! are rejected here, and the server validates everything again.
 
 mod fault;
 mod places;
@@ -17,7 +17,8 @@ use serde_json::{Value, json};
 use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
-/// Largest cluster file that is read, in bytes: a thousand named nodes are a tenth of it.
+/// Maximum size of a cluster file in bytes. A file with 1,000 named nodes uses about a tenth of
+/// this.
 pub(super) const BYTES_MAX: u64 = 4 << 20;
 
 #[derive(Debug, Deserialize)]
@@ -35,10 +36,11 @@ struct Metadata {
     name: String,
 }
 
-/// Reads a cluster file. `file` is its name in messages.
+/// Parses and validates a cluster file. `file` is the name used in error messages.
 ///
 /// # Errors
-/// If it is no cluster file, or says something that cannot be: all such faults at once.
+/// Fails if `text` is not a cluster file or contains invalid values. All validation errors are
+/// reported together.
 pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if is_kubeadm_file(text) {
         let message =
@@ -72,7 +74,7 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     Err(Failure::new(Exit::Invalid, all.join("\n")))
 }
 
-/// The failure for a file that holds an object of Kubernetes, if it does.
+/// Returns a specific error if `text` is a Kubernetes manifest instead of a cluster file.
 fn manifest(text: &str, file: &str) -> Option<Failure> {
     let value = |key| {
         Some(text.lines().find_map(|line| line.strip_prefix(key))?.split_whitespace().next()?.trim_matches(['"', '\'']))
@@ -83,10 +85,10 @@ fn manifest(text: &str, file: &str) -> Option<Failure> {
     Some(Failure::new(Exit::Invalid, message).with_next(format!("kubectl apply -f {file}")))
 }
 
-/// A cluster as a file for people to keep.
+/// Serializes `spec` as a cluster file.
 ///
 /// # Errors
-/// If a text in it can't stand in YAML.
+/// Fails if a value cannot be represented in YAML.
 pub fn write(spec: &ClusterSpec) -> Result<String, Failure> {
     let mut of_spec = spec.clone();
     let metadata = json!({ "name": std::mem::take(&mut of_spec.name) });

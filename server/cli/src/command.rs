@@ -1,4 +1,5 @@
-//! One file per action: parse what is left to parse, call, show.
+//! Command implementations, one module per command. Each validates its arguments, calls the API and
+//! prints the result.
 
 mod audit;
 mod authority;
@@ -50,11 +51,11 @@ use crate::dashboard;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// Runs any command but those for which [`super::run`] needs its runners, such as `serve` and
+/// Runs a command, except those that [`super::run`] delegates to its runners, such as `serve` and
 /// `doctor`.
 ///
 /// # Errors
-/// Why the command did not succeed.
+/// Returns the command's [`Failure`], which determines the exit code.
 pub(super) async fn run(
     command: Command,
     globals: &Globals,
@@ -87,12 +88,12 @@ pub(super) async fn run(
             renewal::refuse_run_out(&context, console.now())?;
             let session = Session::of_context(&context, globals.timeout)?;
             session.speak_by(console.words());
-            // `wait` has a timer of its own, and says what it saw last.
+            // `wait` enforces its own timeout so that it can report the last observed state.
             if !matches!(command, Command::Wait(_)) {
                 session.end_within(globals.timeout);
             }
             console.detail(&format!("calling {}", session.server()));
-            // Do not renew after an operator command, which may have revoked the caller.
+            // Do not renew after `muster operator`, which may have revoked the caller.
             let may_renew = !matches!(command, Command::Operator(_));
             let is_for_kubectl = matches!(&command, Command::Kubeconfig(args) if args.credential);
             let outcome = match command {
@@ -105,8 +106,8 @@ pub(super) async fn run(
             if let Err(error) = context::learn(globals, environment, &session.told(), &session.url()) {
                 console.detail(&format!("the fleet's servers were not written down: {error}"));
             }
-            // Renew after the command, so that it is not delayed. kubectl must not wait for a fleet
-            // that was not asked, or is away.
+            // Renew after the command, so that it is not delayed. Skip this for kubectl if the
+            // fleet was not contacted or is unreachable, because kubectl would have to wait.
             if may_renew && outcome.is_ok() && !(is_for_kubectl && session.told().servers.is_empty()) {
                 match session.next_pin() {
                     Some(pin) => follow_root(globals, environment, &context, (&session, pin), console).await,
@@ -118,8 +119,8 @@ pub(super) async fn run(
     }
 }
 
-/// Follows a root rotation: renews the operator's certificate under the new root, then saves the
-/// new pin in the context.
+/// Follows a root CA rotation: renews the user's certificate under the new root, then saves the new
+/// pin in the context.
 async fn follow_root(
     globals: &Globals,
     environment: &Environment,
@@ -140,7 +141,7 @@ async fn follow_root(
     }
 }
 
-/// Runs the checks that need no server, before a context is required.
+/// Validates the arguments that can be checked without a server, before a context is loaded.
 fn refuse_early(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Backup(args) => backup::refuse_early(args),
@@ -151,7 +152,7 @@ fn refuse_early(command: &Command) -> Result<(), Failure> {
     }
 }
 
-/// The commands that talk to a server.
+/// Dispatches the commands that call a server.
 async fn call(command: Command, session: &Session, globals: &Globals, console: &mut Console) -> Result<Exit, Failure> {
     let cluster = globals.cluster.as_deref();
     match command {

@@ -1,8 +1,7 @@
-//! Input and output: data goes to standard output, messages to standard error, and questions to the
-//! terminal.
+//! Console I/O: data goes to standard output, and messages and prompts go to standard error.
 //!
 //! All text from a machine or a server passes through [`plain`] before it is printed. Otherwise a
-//! claimed host name could move the cursor and overwrite a fingerprint that an operator is
+//! self-reported hostname could move the cursor and overwrite a fingerprint that the user is
 //! comparing.
 
 mod age;
@@ -25,21 +24,21 @@ use crate::args::{Format, Globals};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// How often a progress line moves.
+/// The redraw interval of a spinner.
 const TICK: std::time::Duration = std::time::Duration::from_millis(120);
 
-/// The two outputs and the input of a command, and how the operator wants to read.
+/// A command's standard streams and the user's output preferences.
 pub(super) struct Console {
     out: Box<dyn Write>,
     err: Words,
     input: Box<dyn BufRead>,
-    /// Reads a line that is not shown.
+    /// Reads a line without echoing it.
     read_hidden: fn(&mut dyn BufRead) -> std::io::Result<String>,
-    /// Somebody can be asked: standard input is a terminal.
+    /// Whether standard input is a terminal, so that prompts are possible.
     pub(super) interactive: bool,
-    /// Standard error is a terminal, so that progress can be drawn.
+    /// Whether to draw progress, which requires standard error to be a terminal.
     pub(super) progress: bool,
-    /// How data is written.
+    /// The output format for data.
     pub(super) format: Format,
     colour: bool,
     quiet: bool,
@@ -48,7 +47,7 @@ pub(super) struct Console {
 }
 
 impl Console {
-    /// That of this process.
+    /// Creates a console on this process's standard streams.
     #[expect(
         clippy::disallowed_methods,
         reason = "a named clock: ages and deadlines are shown to people, nothing is decided by it"
@@ -57,7 +56,8 @@ impl Console {
         Self {
             out: Box::new(std::io::stdout()),
             err: Words::new(std::io::stderr()),
-            // Not locked: `serve` and `server join` read standard input elsewhere in this process.
+            // Do not lock standard input: `serve` and `server join` read it elsewhere in this
+            // process.
             input: Box::new(BufReader::new(std::io::stdin())),
             read_hidden: |_| rpassword::read_password(),
             interactive: std::io::stdin().is_terminal(),
@@ -70,30 +70,31 @@ impl Console {
         }
     }
 
-    /// The present time, for ages and deadlines that people read.
+    /// Returns the current time, for displaying ages and deadlines.
     pub(super) fn now(&self) -> Timestamp {
         (self.clock)()
     }
 
-    /// Whether people read the answer, rather than a program.
+    /// Checks whether the output format is human-readable.
     pub(super) fn for_people(&self) -> bool {
         matches!(self.format, Format::Table | Format::Wide)
     }
 
-    /// Whether colours are wanted and can be seen.
+    /// Checks whether coloured output is enabled.
     pub(super) fn has_colour(&self) -> bool {
         self.colour
     }
 
-    /// Whether only what was asked for is wanted, as for a file or a variable of a script.
+    /// Checks whether `--quiet` is set.
     pub(super) fn is_quiet(&self) -> bool {
         self.quiet
     }
 
-    /// Writes data as it is, and a line end after it if there is none.
+    /// Writes `text` to standard output, adding a trailing newline if it has none.
     ///
     /// # Errors
-    /// If standard output cannot be written. A reader that went away ends the command in silence.
+    /// Fails if standard output cannot be written. A broken pipe yields a failure that exits
+    /// silently with code 0.
     pub(super) fn data(&mut self, text: &str) -> Result<(), Failure> {
         let end = if text.ends_with('\n') { "" } else { "\n" };
         let written = write!(self.out, "{text}{end}").and_then(|()| self.out.flush());
@@ -103,20 +104,20 @@ impl Console {
         })
     }
 
-    /// Writes a message as JSON or YAML.
+    /// Writes a document to standard output as JSON or YAML.
     ///
     /// # Errors
-    /// As for [`Console::data`].
+    /// See [`Console::data`].
     pub(super) fn document<T: serde::Serialize>(&mut self, document: &Document<'_, T>) -> Result<(), Failure> {
         let text = if self.format == Format::Yaml { yaml(document)? } else { json_pretty(document)? };
         self.data(&text)
     }
 
-    /// Writes one thing in the format that was asked for: the message itself, its `kind/id`, or
-    /// words for people.
+    /// Writes a result in the selected format: `message` for JSON and YAML, `name` for `-o name`,
+    /// or `words` otherwise.
     ///
     /// # Errors
-    /// As for [`Console::data`].
+    /// See [`Console::data`].
     pub(super) fn answer<T: serde::Serialize>(
         &mut self,
         kind: &'static str,
@@ -131,56 +132,56 @@ impl Console {
         }
     }
 
-    /// Writes a table.
+    /// Writes a table to standard output.
     ///
     /// # Errors
-    /// As for [`Console::data`].
+    /// See [`Console::data`].
     pub(super) fn table(&mut self, table: &Table) -> Result<(), Failure> {
         let text = table.render(self.colour);
         self.data(&text)
     }
 
-    /// Writes rows to go below a header that is already there.
+    /// Writes a table's rows without its header.
     ///
     /// # Errors
-    /// As for [`Console::data`].
+    /// See [`Console::data`].
     pub(super) fn rows(&mut self, table: &Table) -> Result<(), Failure> {
         let text = table.render_rows(self.colour);
         self.data(&text)
     }
 
-    /// Says something to people; silent with `--quiet`.
+    /// Prints an informational message to standard error, unless `--quiet` is set.
     pub(super) fn say(&mut self, words: &str) {
         if !self.quiet {
             self.warn(words);
         }
     }
 
-    /// Says something that must be heard even with `--quiet`.
+    /// Prints a message to standard error, even if `--quiet` is set.
     pub(super) fn warn(&mut self, words: &str) {
         self.err.warn(words);
     }
 
-    /// A handle on standard error, for other code that prints messages.
+    /// Returns a handle to standard error, for other code that prints messages.
     pub(super) fn words(&self) -> Words {
         self.err.clone()
     }
 
-    /// Says something only with `--verbose`.
+    /// Prints a message to standard error if `--verbose` is set.
     pub(super) fn detail(&mut self, words: &str) {
         if self.verbose {
             self.warn(words);
         }
     }
 
-    /// A spinner for a long operation. Hidden if standard error is not a terminal.
+    /// Starts a spinner for a long operation. It is hidden if standard error is not a terminal.
     pub(super) fn spinner(&self, words: &'static str) -> ProgressBar {
         let bar = self.progress_bar();
         bar.set_message(words);
         bar
     }
 
-    /// As [`Console::spinner`], without words yet.
+    /// Starts a spinner like [`Console::spinner`], but without a message.
     pub(super) fn progress_bar(&self) -> ProgressBar {
         if !self.progress {
             return ProgressBar::hidden();
@@ -190,14 +191,14 @@ impl Console {
         bar
     }
 
-    /// The last line of a command that changed something.
+    /// Prints a "Next:" hint, unless `action` is empty.
     pub(super) fn next(&mut self, action: &str) {
         if !action.is_empty() {
             self.say(&format!("Next: {action}"));
         }
     }
 
-    /// Says why a command did not succeed.
+    /// Prints a failure's message and hint to standard error.
     pub(super) fn failure(&mut self, failure: &Failure) {
         if failure.message.is_empty() {
             return;
@@ -208,11 +209,10 @@ impl Console {
         }
     }
 
-    /// Asks before something that cannot be undone; `yes` is the operator's answer given
-    /// beforehand.
+    /// Prompts for confirmation of an irreversible action, unless `yes` is set.
     ///
     /// # Errors
-    /// If the answer is no, or nobody can be asked.
+    /// Fails if the user declines or standard input is not a terminal.
     pub(super) fn confirm(&mut self, question: &str, yes: bool) -> Result<(), Failure> {
         if yes {
             return Ok(());
@@ -235,10 +235,10 @@ impl Console {
         }
     }
 
-    /// Asks for one line, and gives it without blanks around it.
+    /// Prompts for one line and returns it trimmed.
     ///
     /// # Errors
-    /// If the input ends instead.
+    /// Fails at the end of input or on a read error.
     pub(super) fn ask(&mut self, question: &str) -> Result<String, Failure> {
         let _ = write!(self.err, "{question} ").and_then(|()| self.err.flush());
         let mut answer = String::new();
@@ -248,10 +248,10 @@ impl Console {
         }
     }
 
-    /// Asks for a secret; what is typed is not shown.
+    /// Prompts for a secret without echoing it.
     ///
     /// # Errors
-    /// If nobody can be asked, or the terminal cannot be read.
+    /// Fails if standard input is not a terminal or cannot be read.
     pub(super) fn secret(&mut self, question: &str) -> Result<Zeroizing<String>, Failure> {
         if !self.interactive {
             return Err(Failure::new(
@@ -264,15 +264,15 @@ impl Console {
         typed.map_err(|error| Failure::new(Exit::Failed, format!("cannot read the answer: {error}")))
     }
 
-    /// Standard input itself.
+    /// Returns the standard input reader.
     pub(super) fn input(&mut self) -> &mut dyn std::io::Read {
         &mut self.input
     }
 
-    /// All of standard input, for `-f -`.
+    /// Reads all of standard input, for a file argument of `-`.
     ///
     /// # Errors
-    /// If it cannot be read, or is longer than `bytes_max`.
+    /// Fails if the input cannot be read or exceeds `bytes_max`.
     pub(super) fn read_input(&mut self, bytes_max: u64) -> Result<Vec<u8>, Failure> {
         let mut content = Vec::new();
         let read = std::io::Read::read_to_end(&mut std::io::Read::take(&mut self.input, bytes_max + 1), &mut content);
@@ -293,7 +293,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_and_words_go_different_ways() {
+    fn data_goes_to_stdout_and_messages_to_stderr() {
         let (mut console, written) = mk_console(Format::Table);
         console.data("a line").unwrap();
         console.say("words");
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn quiet_silences_words_but_no_warning() {
+    fn quiet_suppresses_messages_but_not_warnings() {
         let (mut console, written) = mk_console(Format::Table);
         console.quiet = true;
         console.say("words");
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_terminal_a_question_is_refused_unless_answered_beforehand() {
+    fn confirmation_without_terminal_requires_yes_flag() {
         let (mut console, written) = mk_console(Format::Table);
         let failure = console.confirm("Remove node n1?", false).unwrap_err();
         assert_eq!(failure.exit, Exit::Usage);
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn only_yes_is_yes() {
+    fn confirmation_accepts_only_y_or_yes() {
         for answer in ["y\n", "yes\n", "Y\n"] {
             assert_eq!(mk_terminal(answer).0.confirm("Sure?", false), Ok(()), "{answer:?}");
         }
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_left_ends_the_command_in_silence() {
+    fn broken_pipe_exits_silently() {
         struct Gone;
         impl Write for Gone {
             fn write(&mut self, _: &[u8]) -> std::io::Result<usize> {
@@ -352,13 +352,13 @@ mod tests {
     }
 
     #[test]
-    fn input_beyond_its_bound_is_refused() {
+    fn oversized_input_is_rejected() {
         assert_eq!(mk_terminal("abc").0.read_input(3).unwrap(), b"abc");
         assert_eq!(mk_terminal("abcd").0.read_input(3).unwrap_err().exit, Exit::Invalid);
     }
 
     #[test]
-    fn a_secret_is_asked_of_somebody_at_a_terminal_and_not_repeated() {
+    fn secret_prompt_requires_terminal_and_does_not_echo() {
         let (mut console, written) = mk_terminal("correct horse battery\r\nrest");
         assert_eq!(console.secret("Passphrase: ").unwrap().as_str(), "correct horse battery");
         assert_eq!(written.err(), "Passphrase: ");

@@ -1,5 +1,5 @@
-//! Which fleet a command talks to: `~/.config/muster/config.toml`, kubectl's idea of contexts in
-//! TOML.
+//! Client contexts, which select the fleet that a command connects to. They are similar to kubectl
+//! contexts and are stored in `~/.config/muster/config.toml`.
 
 mod edit;
 mod first;
@@ -22,7 +22,7 @@ pub(super) use learn::{follow_root, learn};
 pub(super) use service::ServiceContext;
 pub(super) use several::{add, all, make_current};
 
-/// Where contexts are, below the home directory.
+/// Default path of the configuration file, relative to the home directory.
 const DEFAULT_PATH: &str = ".config/muster/config.toml";
 
 /// The name of the context that a server writes for its own host.
@@ -37,60 +37,60 @@ struct Config {
     contexts: BTreeMap<String, Context>,
 }
 
-/// One fleet, and who the operator is there.
+/// The connection settings and user credentials for one fleet.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Context {
-    /// URLs of operator listeners that somebody wrote by hand, e.g. `https://192.0.2.1:9445`; tried
-    /// first, in this order.
+    /// Manually configured admin API URLs, such as `https://192.0.2.1:9445`. They are tried first,
+    /// in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<String>,
-    /// Those of all voters as the fleet told them last; tried after these. Muster keeps this list.
+    /// The voters' URLs as last reported by the fleet, tried after `servers`. Maintained by Muster.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub learned: Vec<String>,
-    /// `FLEET/NUMBER` of servers that were removed, whose certificates may not have run out yet.
-    /// Muster keeps this list too.
+    /// `FLEET/NUMBER` of each removed server, whose certificate may not have expired yet.
+    /// Maintained by Muster.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub removed: BTreeSet<String>,
-    /// Pin of the fleet root: `sha256:…`.
+    /// Pin of the fleet's root CA, as `sha256:…`.
     pub ca_hash: String,
-    /// PEM file with the operator's certificate; relative to the configuration file.
+    /// Path of the PEM client certificate, relative to the configuration file.
     pub certificate: PathBuf,
-    /// PEM file with its key; relative to the configuration file.
+    /// Path of the PEM private key, relative to the configuration file.
     pub key: PathBuf,
 }
 
 impl Context {
-    /// All servers to try, in order, each once.
+    /// Returns the server URLs in the order to try them, without duplicates.
     pub fn all_servers(&self) -> Vec<String> {
         let learned = self.learned.iter().filter(|url| !self.servers.contains(url));
         self.servers.iter().chain(learned).cloned().collect()
     }
 
-    /// The ids of the servers removed from that fleet. The fleet id matters because a restored
-    /// fleet keeps its root and reuses server ids.
+    /// Returns the IDs of the servers removed from `fleet`. The fleet ID matters because a restored
+    /// fleet keeps its root CA and reuses server IDs.
     pub(crate) fn removed_from(&self, fleet: &str) -> Vec<String> {
         let numbers = self.removed.iter().filter_map(|removed| removed.strip_prefix(fleet)?.strip_prefix('/'));
         numbers.map(str::to_owned).collect()
     }
 
-    /// Resolves relative paths against the folder of the file `path`.
+    /// Resolves relative paths against the directory that contains `path`.
     fn in_file(self, path: &Path) -> Self {
         let folder = path.parent().unwrap_or(Path::new("."));
         Self { certificate: folder.join(&self.certificate), key: folder.join(&self.key), ..self }
     }
 }
 
-/// Where the configuration file is: `explicit`, else `MUSTER_CONFIG`, else below `HOME`; `None` if
-/// none is known.
+/// Returns the configuration file's path: `explicit`, else `MUSTER_CONFIG`, else the default under
+/// `HOME`. Returns `None` if none of these is set.
 ///
-/// For the server, which writes the file on its first start.
+/// Used by the server, which writes the file on its first start.
 pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
     own_path(explicit, &Environment::of_process())
 }
 
-/// Returns the file that commands read: the user's own, or root's copy of the service's context if
-/// root names no file and has none.
+/// Returns the file that commands read. This is the user's own file, except that root falls back to
+/// its copy of the service's context if it specifies no file and has none.
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     let own = own_path(explicit, environment);
     let is_named = explicit.is_some() || environment.config.is_some();
@@ -98,7 +98,8 @@ fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf
     environment.service.as_ref().filter(|service| !has_own && service.exists()).map(ServiceContext::path).or(own)
 }
 
-/// Returns the service's context if `path` is root's copy of it. A kubeconfig names that path.
+/// Returns the service's context if `path` is root's copy of it. A kubeconfig may refer to that
+/// path explicitly.
 fn service_at<'a>(path: &Path, environment: &'a Environment) -> Option<&'a ServiceContext> {
     environment.service.as_ref().filter(|service| service.path() == path)
 }
@@ -110,23 +111,23 @@ fn own_path(explicit: Option<&Path>, environment: &Environment) -> Option<PathBu
         .or_else(|| environment.home.as_ref().map(|home| home.join(DEFAULT_PATH)))
 }
 
-/// Whether there is a file of contexts at all, also one that this user may not read.
+/// Checks whether a configuration file exists, even if this user cannot read it.
 pub(super) fn is_there(globals: &Globals, environment: &Environment) -> bool {
     path_of(globals.config.as_deref(), environment)
         .is_some_and(|path| service_at(&path, environment).is_some() || path.try_exists().unwrap_or(true))
 }
 
-/// Whether a context is expected to be there: there is a file of contexts, or an option names a
-/// file, a context or a server.
+/// Checks whether the user expects a context to be used: a configuration file exists, or a flag
+/// specifies a file, context or server.
 pub(super) fn is_wanted(globals: &Globals, environment: &Environment) -> bool {
     let Globals { config, context, server, .. } = globals;
     config.is_some() || context.is_some() || !server.is_empty() || is_there(globals, environment)
 }
 
-/// The context to use, its servers overridden by `--server` and its paths made absolute.
+/// Returns the selected context, with `--server` applied and its paths made absolute.
 ///
 /// # Errors
-/// If there is no such context, or the file cannot be read.
+/// Fails if the context does not exist or the file cannot be read.
 pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Context, Failure> {
     let path = file(globals, environment)?;
     let config = read(&path)?;
@@ -151,22 +152,22 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     Ok(context.in_file(&path))
 }
 
-/// Returns the configuration file of this command, and refreshes it if it is root's copy of the
+/// Returns the configuration file for this command, refreshing it first if it is root's copy of the
 /// service's context.
 ///
 /// # Errors
-/// If no file is known, or the copy cannot be refreshed.
+/// Fails if no path can be determined or the copy cannot be refreshed.
 pub(super) fn file(globals: &Globals, environment: &Environment) -> Result<PathBuf, Failure> {
     let path = path_of(globals.config.as_deref(), environment).ok_or_else(no_home)?;
     service_at(&path, environment).map(ServiceContext::refresh).transpose()?;
     Ok(path)
 }
 
-/// Returns the file to which new contexts are added. Root's copy of the service's context would
-/// lose them at the next boot.
+/// Returns the file to which new contexts are added. This is never root's copy of the service's
+/// context, which would lose them at the next boot.
 ///
 /// # Errors
-/// If no file is known.
+/// Fails if no path can be determined.
 pub(super) fn own_file(globals: &Globals, environment: &Environment) -> Result<PathBuf, Failure> {
     own_path(globals.config.as_deref(), environment).ok_or_else(no_home)
 }
@@ -175,19 +176,19 @@ fn no_home() -> Failure {
     invalid("HOME is not set, so there is no configuration file; give one with --config")
 }
 
-/// The name of the context that this command uses.
+/// Returns the name of the context that this command uses.
 ///
 /// # Errors
-/// As [`choose`].
+/// See [`choose`].
 pub(super) fn name(globals: &Globals, environment: &Environment) -> Result<String, Failure> {
     let path = file(globals, environment)?;
     name_of(globals, &read(&path)?, &path)
 }
 
-/// The current context of the file `path`, its paths made absolute.
+/// Returns the current context of the file at `path`, with its paths made absolute.
 ///
 /// # Errors
-/// If the file is not there, cannot be read, or names no context to use.
+/// Fails if the file is missing or unreadable, or selects no context.
 pub fn current(path: &Path) -> Result<Context, Failure> {
     choose(&Globals { config: Some(path.to_owned()), ..Globals::default() }, &Environment::default())
 }
@@ -214,7 +215,7 @@ fn parse(text: &str, path: &Path) -> Result<Config, Failure> {
     })
 }
 
-/// The context that is asked for, or else the current one, or else the only one.
+/// Returns the name given by `--context`, else the current context, else the only context.
 fn name_of(globals: &Globals, config: &Config, path: &Path) -> Result<String, Failure> {
     match globals.context.as_ref().or(config.current_context.as_ref()) {
         Some(name) => Ok(name.clone()),
@@ -267,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn the_current_context_is_used_and_its_relative_paths_are_beside_the_file() {
+    fn current_context_resolves_paths_relative_to_file() {
         let context = choose_from(TWO, |_| ()).unwrap();
         let hosts = ["https://192.0.2.1:9445", "https://192.0.2.2:9445", "https://192.0.2.3:9445"];
         assert_eq!(context.all_servers(), hosts, "those written by hand come first, and none comes twice");
@@ -276,13 +277,13 @@ mod tests {
     }
 
     #[test]
-    fn servers_that_another_fleet_removed_are_not_refused() {
+    fn removed_servers_of_other_fleets_are_ignored() {
         let text = TWO.replace("[contexts.lab]", "[contexts.lab]\nremoved = [\"f1/2\", \"f12/3\", \"old/1\"]");
         assert_eq!(choose_from(&text, |_| ()).unwrap().removed_from("f1"), ["2"]);
     }
 
     #[test]
-    fn options_override_context_and_servers() {
+    fn flags_override_context_and_servers() {
         let context = choose_from(TWO, |globals| globals.context = Some("prod".into())).unwrap();
         assert_eq!(context.ca_hash, "sha256:11");
         let context = choose_from(TWO, |globals| globals.server = vec!["https://[::1]:9445".into()]).unwrap();
@@ -293,14 +294,14 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_context_is_named_with_those_there_are() {
+    fn unknown_context_error_lists_available_contexts() {
         let failure = choose_from(TWO, |globals| globals.context = Some("dev".into())).unwrap_err();
         assert_eq!(failure.exit, Exit::Conflict);
         assert!(failure.message.contains("lab, prod"), "{failure}");
     }
 
     #[test]
-    fn without_a_current_context_the_only_one_is_meant_and_several_are_an_error() {
+    fn default_context_requires_exactly_one_candidate() {
         let one = TWO.split("[contexts.prod]").next().unwrap().replace("current_context = \"lab\"", "");
         assert_eq!(choose_from(&one, |_| ()).unwrap().ca_hash, "sha256:00");
         let several = TWO.replace("current_context = \"lab\"", "");
@@ -308,14 +309,14 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_key_is_an_error_that_names_the_line() {
+    fn unknown_key_error_includes_line_number() {
         let failure = choose_from(&TWO.replace("ca_hash = \"sha256:00\"", "ca_hsah = \"x\""), |_| ()).unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains("ca_hsah") && failure.message.contains("line 6"), "{failure}");
     }
 
     #[test]
-    fn a_missing_file_says_who_writes_it() {
+    fn missing_file_error_explains_how_to_create_it() {
         let globals = Globals { config: Some("/nonexistent/config.toml".into()), ..Globals::default() };
         let failure = choose(&globals, &Environment::default()).unwrap_err();
         assert_eq!(failure.exit, Exit::Invalid);
@@ -323,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn the_option_comes_before_the_environment_and_that_before_home() {
+    fn config_path_precedence_is_flag_env_home() {
         let mut environment = Environment { home: Some("/home/o".into()), ..Environment::default() };
         assert_eq!(path_of(None, &environment).unwrap(), Path::new("/home/o/.config/muster/config.toml"));
         environment.config = Some("/e".into());

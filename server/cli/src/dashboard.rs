@@ -1,16 +1,18 @@
-//! `muster dashboard`: shows the fleet in this terminal, or with `--web` as pages on this machine's
-//! loopback. Both call the servers with the operator's own certificate, so browsers need not trust
-//! the fleet's CA, and the loss of one server does not matter. A server can serve the same pages,
-//! with its own [`Gate`] and in-process calls.
+//! `muster dashboard`: shows the fleet in the terminal or, with `--web`, as web pages served on
+//! loopback. Both call the servers with the user's own certificate, so browsers need not trust the
+//! fleet's CA, and the dashboard survives the loss of a server. A server can serve the same pages,
+//! using its own [`Gate`] and in-process calls.
 //!
-//! Reading order: `board` holds and updates the fleet's records; `machines`, `racks`, `pace` and
-//! `timeline` derive views from them; `choices` lists what an operator can choose, `actions`
-//! carries it out, and `notices` keeps the result for the next page; `terminal` is the read-only TUI;
-//! `pages` renders HTML that works without scripts; `gate` controls access, and `sign_in` is the
-//! gate of this command.
+//! - `board` caches the fleet's records and keeps them up to date.
+//! - `machines`, `racks`, `pace` and `timeline` derive views from the records.
+//! - `choices` lists the options offered to a user, `actions` executes them, and `notices` stores
+//!   the result for the next page.
+//! - `terminal` is the read-only TUI.
+//! - `pages` renders HTML that works without scripts.
+//! - `gate` controls access, and `sign_in` implements it for this command.
 //!
-//! Absent on purpose: a state of its own. Whatever is shown or done is in the fleet, under the
-//! operator's name.
+//! The dashboard deliberately has no state of its own. All data comes from the fleet, and all
+//! actions run under the user's name.
 
 mod actions;
 mod board;
@@ -47,20 +49,21 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use sign_in::SignIn;
 
-/// Opens sessions to a fleet as one operator.
+/// A factory for admin API sessions to one fleet as one user.
 pub struct Fleet {
     open: Box<dyn Fn() -> Result<Session, Failure>>,
     learn: Box<dyn Fn(&Session)>,
 }
 
 impl Fleet {
-    /// Uses the sessions that `open` returns. Each is used for a few calls.
+    /// Creates a factory that gets its sessions from `open`. Each session is used for a few calls.
     pub fn called_by(open: impl Fn() -> Result<Session, Failure> + 'static) -> Self {
         Self { open: Box::new(open), learn: Box::new(|_| {}) }
     }
 
-    /// Uses the current context. It is read again for each session, because certificates are
-    /// renewed and servers change while the dashboard is open. Reported servers are saved to it.
+    /// Creates a factory for the current context. The context is re-read for each session, because
+    /// certificates are renewed and servers change while the dashboard is open. Reported servers
+    /// are saved to it.
     fn of_context(globals: &Globals, environment: &Environment) -> Self {
         let (globals, environment) = (globals.clone(), environment.clone());
         let (own, theirs) = (globals.clone(), environment.clone());
@@ -96,18 +99,18 @@ pub(super) async fn run(
         terminal::refuse_early(environment.is_dumb)?;
     }
     let fleet = Rc::new(Fleet::of_context(globals, environment));
-    // Report errors in the context here, not on a page.
+    // Report an invalid context here rather than on a page.
     fleet.open()?;
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
 }
 
-/// Binds the port on both loopback addresses. A browser may use either, and another user who held
-/// one of them would receive the link.
+/// Binds `port` on both the IPv4 and IPv6 loopback addresses. A browser may use either, and another
+/// local user listening on one of them would receive the sign-in link.
 async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
     let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     match TcpListener::bind((Ipv6Addr::LOCALHOST, first.local_addr()?.port())).await {
         Err(error) if error.kind() == io::ErrorKind::AddrInUse => Err(error),
-        // A machine without IPv6.
+        // Other errors mean that the host has no IPv6.
         second => Ok((first, second.ok())),
     }
 }
@@ -119,7 +122,8 @@ async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exi
     Err(serving.await)
 }
 
-/// Listens on loopback. The returned future serves the pages, and ends only if that fails.
+/// Listens on loopback and returns a future that serves the pages. The future completes only if
+/// serving fails.
 async fn open(port: u16, fleet: Rc<Fleet>, board: Board) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
     let failed =
         move |error: io::Error| Failure::new(Exit::Failed, format!("localhost:{port} can't be listened on: {error}"));

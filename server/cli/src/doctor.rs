@@ -1,12 +1,13 @@
-//! `muster doctor`: what is wrong on this host and in its fleet, why it matters, and how to fix it.
+//! `muster doctor`: reports problems on this host and in its fleet, why they matter, and how to fix
+//! them.
 //!
-//! Reading order: [`Diagnosis`]; [`host`], the measurements of this host and their findings;
-//! `fleet`, the same for servers, machines and clusters; `ask`, which queries the servers. `host`
-//! and `fleet` only decide and do no I/O. What needs a person in the fleet is decided by
-//! [`crate::verdict`]; here is added what only this command measures.
+//! [`Diagnosis`] collects the findings. [`host`] derives them from measurements of this host, and
+//! `fleet` does the same for servers, machines and clusters; neither performs I/O. `ask` queries
+//! the servers. Fleet problems that need attention come from [`crate::verdict`], and this module
+//! adds the checks that only this command performs.
 //!
-//! Absent on purpose: fixing anything, and checking machines, whose agents have their own
-//! preflight.
+//! The command deliberately fixes nothing. It also does not check the machines' hosts, because
+//! their agents run their own preflight.
 
 mod ask;
 mod clusters;
@@ -24,28 +25,28 @@ use host::{Checked, HostLook, HostRole};
 pub(crate) use ask::{Measurements, NoContext, ask_all};
 pub(crate) use fleet::{Fleet, unanswered};
 
-/// The most names in one list. A list of a hundred machines helps nobody.
+/// Maximum number of names shown in one list.
 const SHOWN_MAX: usize = 8;
 
-/// How much a finding matters.
+/// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
-    /// Something does not work, or will not.
+    /// Something is broken or is going to break.
     Problem,
-    /// It works, and somebody should know.
+    /// Everything works, but something needs attention.
     Warning,
 }
 
-/// Something that is wrong.
+/// A detected problem or warning, with its impact and fix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Finding {
     pub(crate) severity: Severity,
-    /// What was checked, in a word.
+    /// The short name of the checked area.
     pub(crate) about: &'static str,
     pub(crate) what: String,
     pub(crate) why: String,
-    /// A command or a setting.
+    /// The command to run or the setting to change.
     pub(crate) fix: String,
 }
 
@@ -59,22 +60,23 @@ impl Finding {
     }
 }
 
-/// Something that could not be checked.
+/// A check that could not be performed, with the reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Unseen {
     pub(crate) about: &'static str,
     pub(crate) why: String,
 }
 
-/// All that was found.
+/// The complete result of `muster doctor`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Diagnosis {
     pub(crate) this_host: HostRole,
-    /// The sentence that `status` and the dashboards show. Empty if the fleet was not asked.
+    /// The health summary that `status` and the dashboards also show. Empty if the fleet was not
+    /// queried.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) sentence: String,
-    /// Problems first.
+    /// The findings, with problems before warnings.
     pub(crate) findings: Vec<Finding>,
     pub(crate) looked_at: Vec<&'static str>,
     pub(crate) not_looked_at: Vec<Unseen>,
@@ -93,7 +95,7 @@ impl Diagnosis {
         diagnosis
     }
 
-    /// Records that something was checked, and the findings.
+    /// Records that the area `about` was checked, and its findings.
     fn saw(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
         if !self.looked_at.contains(&about) {
             self.looked_at.push(about);
@@ -101,7 +103,7 @@ impl Diagnosis {
         self.findings.extend(findings);
     }
 
-    /// Records the result of a check that may have been impossible.
+    /// Records the result of a check, or the reason why it could not run.
     fn check(&mut self, about: &'static str, checked: &Checked, finding: impl FnOnce(&str) -> Finding) {
         match checked {
             Ok(wrong) => self.saw(about, wrong.as_deref().map(finding)),
@@ -113,8 +115,8 @@ impl Diagnosis {
         self.not_looked_at.push(Unseen { about, why: why.into() });
     }
 
-    /// On a server's host a context may be missing: before the first start there is no fleet, and
-    /// later only the server's user may have one.
+    /// Handles the absence of a usable context. This is not a problem on a server's host: there is
+    /// no fleet before the first start, and later only the server's user may have a context.
     fn without_fleet(&mut self, NoContext { failure, is_wanted }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_wanted => {
@@ -140,8 +142,8 @@ impl Diagnosis {
         self.findings.iter().any(|finding| finding.severity == Severity::Problem)
     }
 
-    /// The text for people. Names and reasons are untrusted, so each line is made safe for a
-    /// terminal.
+    /// Renders the human-readable report. Names and reasons are untrusted, so each line is escaped
+    /// for the terminal.
     pub(crate) fn render(&self) -> String {
         let mut lines = vec![format!("This host: {}.\n", self.this_host)];
         lines.extend((!self.sentence.is_empty()).then(|| format!("The fleet: {}\n", self.sentence)));
@@ -167,7 +169,7 @@ impl Diagnosis {
     }
 }
 
-/// Checks everything and prints what is wrong. Exits with 3 if something does not work.
+/// Runs all checks and prints the findings. Exits with code 3 if there is a problem.
 pub(super) async fn run(
     look: &HostLook,
     globals: &Globals,
@@ -190,7 +192,7 @@ pub(super) async fn run(
     })
 }
 
-/// `a, b, c and 4 more`.
+/// Formats a truncated list of names, such as `a, b, c and 4 more`.
 fn some_of(names: &[String]) -> String {
     let shown = names.iter().take(SHOWN_MAX).cloned().collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(SHOWN_MAX) {

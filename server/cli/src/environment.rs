@@ -1,26 +1,25 @@
-//! What the command line takes from the process environment, read in one place so that tests can
-//! give their own.
+//! The CLI's view of the process environment, read in one place so that tests can substitute it.
 
 use std::path::PathBuf;
 
 use crate::context::ServiceContext;
 
-/// The variables that matter. `MUSTER_SERVER` is read by clap.
+/// The environment variables that the CLI uses. `MUSTER_SERVER` is read by clap instead.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Environment {
-    /// `HOME`.
+    /// The value of `HOME`.
     pub(super) home: Option<PathBuf>,
-    /// `MUSTER_CONFIG`: where the contexts are.
+    /// The value of `MUSTER_CONFIG`: the path of the configuration file.
     pub(super) config: Option<PathBuf>,
     /// The context of the packaged service; `None` unless this process runs as root.
     pub(super) service: Option<ServiceContext>,
     /// Whether `sudo` runs this process as root for another user.
     pub(super) is_sudo: bool,
-    /// The first file of `KUBECONFIG`.
+    /// The first path in `KUBECONFIG`.
     pub(super) kubeconfig: Option<PathBuf>,
-    /// `NO_COLOR` is set to something, or `TERM` is `dumb`.
+    /// Whether `NO_COLOR` is non-empty or `TERM` is `dumb`.
     pub(super) no_colour: bool,
-    /// `TERM` is `dumb`: the cursor can't be moved.
+    /// Whether `TERM` is `dumb`, meaning that the cursor cannot be moved.
     pub(super) is_dumb: bool,
 }
 

@@ -1,4 +1,4 @@
-//! How a command ends: the fixed list of exit codes, and a failure with its code and message.
+//! Exit codes, and the error type that pairs an exit code with a message.
 
 use std::error::Error as StdError;
 use std::process::ExitCode;
@@ -10,42 +10,42 @@ use tonic::{Code, Status};
 
 use crate::console::plain;
 
-/// The gRPC metadata key for the cause of a status, one of a fixed set of words, e.g.
+/// The gRPC metadata key for the machine-readable reason of an error status, such as
 /// `TokenRevoked`.
 pub const REASON_KEY: &str = "muster-reason";
 
 /// The exit codes of `muster`; `muster help exit-codes` prints them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, VariantArray)]
 pub enum Exit {
-    /// Done, or healthy.
+    /// The command succeeded, or the fleet is healthy.
     Done,
-    /// Failed, for none of the reasons below.
+    /// The command failed for a reason that has no specific code.
     Failed,
-    /// Wrong usage; clap's own code.
+    /// The command line is invalid. This is also clap's exit code.
     Usage,
-    /// A check failed, or what was given is invalid.
+    /// A check failed, or the input is invalid.
     Invalid,
-    /// Not found, or in conflict with what is there.
+    /// A resource was not found, or the request conflicts with the current state.
     Conflict,
-    /// No leader, no quorum, or no server reached.
+    /// There is no leader, no quorum, or no reachable server.
     Unreachable,
     /// The server is sealed.
     Sealed,
-    /// Waiting took longer than allowed.
+    /// The command timed out.
     TimedOut,
-    /// Not allowed.
+    /// Authentication or authorization failed.
     NotAllowed,
-    /// `status` only: the fleet answers, and something in it needs a person.
+    /// The fleet is reachable but needs attention. Used only by `status`.
     NeedsPerson,
 }
 
 impl Exit {
-    /// The number that the shell sees.
+    /// Returns the numeric process exit code.
     pub const fn code(self) -> u8 {
         self as u8
     }
 
-    /// What it means, in a few words.
+    /// Returns a short description of the exit code.
     pub const fn meaning(self) -> &'static str {
         match self {
             Exit::Done => "done, or healthy",
@@ -68,40 +68,40 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Why a command did not succeed: what happened, and what to do next if that is known.
+/// A command error: an exit code, a message and an optional hint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Failure {
-    /// How the process ends.
+    /// The process exit code.
     pub exit: Exit,
-    /// What happened, without a full stop. Empty: say nothing, as when the reader of a pipe has
-    /// gone.
+    /// The error message, without a trailing period. If empty, nothing is printed, as for a broken
+    /// pipe.
     pub message: String,
-    /// What to do, as the rest of a line that starts with "Next: ".
+    /// The suggested next step, printed after "Next: ".
     pub next: Option<String>,
-    /// The code of the server's answer, if a server refused.
+    /// The gRPC status code, if a server returned the error.
     pub code: Option<Code>,
 }
 
 impl Failure {
-    /// A failure that says `message`.
+    /// Creates a failure without a hint.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
         Self { exit, message: message.into(), next: None, code: None }
     }
 
-    /// What was given is invalid, for the reason that `error` and its causes give.
+    /// Creates an invalid-input failure from `error` and its causes.
     pub fn invalid(error: impl StdError + 'static) -> Self {
         Self::new(Exit::Invalid, in_one_line(&error))
     }
 
-    /// Adds what to do next.
+    /// Adds a suggested next step.
     #[must_use]
     pub fn with_next(mut self, next: impl Into<String>) -> Self {
         self.next = Some(next.into());
         self
     }
 
-    /// Converts the status of a refused call. The server's text is made safe for a terminal.
+    /// Converts a gRPC error status, escaping the server's message for the terminal.
     pub fn of_status(status: &Status) -> Self {
         if let Some(failure) = Self::of_broken_connection(status) {
             return failure;
@@ -109,8 +109,8 @@ impl Failure {
         let failure = Self { code: Some(status.code()), ..Self::new(exit_of(status), plain(status.message())) };
         match failure.exit {
             Exit::Unreachable => failure.with_next("muster status, or try again in a few seconds"),
-            // A refusal with a reason does not depend on the caller, and its message says what to
-            // do.
+            // A denial with a reason does not depend on the caller's identity, and its message
+            // already includes the fix.
             Exit::NotAllowed if status.metadata().get(REASON_KEY).is_none() => {
                 failure.with_next("use a context whose certificate may do this (--context)")
             }
@@ -118,15 +118,16 @@ impl Failure {
         }
     }
 
-    /// Every server that was reached is sealed. `message` says which and why.
+    /// Creates the failure for when the reachable servers are sealed. `message` names them and the
+    /// reasons.
     pub(super) fn sealed(message: String) -> Self {
         Self::new(Exit::Sealed, message).with_next(
             "give the server its seal key back ([seal] of its settings says from where); it goes on by itself. Then: muster status",
         )
     }
 
-    /// Converts a status that tonic made from a broken or failed connection. A TLS 1.3 server
-    /// refuses a client certificate only after the handshake, so that refusal surfaces here, too.
+    /// Converts a status that tonic generated for a broken or failed connection. A TLS 1.3 server
+    /// rejects a client certificate only after the handshake, so that rejection also surfaces here.
     fn of_broken_connection(status: &Status) -> Option<Self> {
         let source = status.source()?;
         if let Some(failure) = Self::of_tls(source) {
@@ -137,11 +138,11 @@ impl Failure {
             .then(|| Self::new(Exit::Unreachable, format!("the connection broke: {}", plain(&in_one_line(source)))))
     }
 
-    /// Converts a refused TLS handshake, however deeply `error` wraps it.
+    /// Converts a TLS certificate error or alert found anywhere in the source chain of `error`.
     pub(super) fn of_tls(error: &(dyn StdError + 'static)) -> Option<Self> {
         if let Some(cause) = VerifyError::find(error) {
             let next = match cause {
-                // Treated like a server that is down, so the next server is asked.
+                // Treat it like a server that is down, so that the next server is tried.
                 VerifyError::NotAVoter => {
                     return Some(Self::new(Exit::Unreachable, cause.to_string()));
                 }
@@ -177,7 +178,7 @@ fn exit_of(status: &Status) -> Exit {
     match status.code() {
         Code::Ok => Exit::Done,
         Code::PermissionDenied if reason.is_some_and(|reason| reason == "NeedsAdministrator") => Exit::NotAllowed,
-        // With a reason, the state machine refused the request itself, not the caller.
+        // With a reason, the state machine rejected the request itself rather than the caller.
         Code::PermissionDenied if reason.is_some() => Exit::Conflict,
         Code::NotFound | Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => Exit::Conflict,
         Code::InvalidArgument | Code::OutOfRange => Exit::Invalid,
@@ -198,8 +199,9 @@ fn exit_of(status: &Status) -> Exit {
 /// The text with which rustls reports an alert from the peer.
 const ALERT: &str = "received fatal alert: ";
 
-/// The TLS alert that ended a connection. For an established connection h2 keeps only the error's
-/// text, so the text is searched. A test with a real handshake fails if rustls changes the wording.
+/// Returns the TLS alert that ended a connection. For an established connection h2 keeps only the
+/// error's text, so the text is searched. A test with a real handshake fails if rustls changes the
+/// wording.
 fn alert_of(error: &(dyn StdError + 'static)) -> Option<String> {
     causes(error).find_map(|cause| cause.to_string().split_once(ALERT).map(|(_, alert)| plain(alert)))
 }
@@ -209,13 +211,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_the_documented_ones_and_in_order() {
+    fn exit_codes_are_sequential_from_zero() {
         let codes: Vec<u8> = Exit::VARIANTS.iter().map(|exit| exit.code()).collect();
         assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
     }
 
     #[test]
-    fn every_status_code_has_the_documented_exit() {
+    fn grpc_codes_map_to_documented_exit_codes() {
         let cases = [
             (Code::NotFound, Exit::Conflict),
             (Code::AlreadyExists, Exit::Conflict),
@@ -237,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_of_what_was_asked_for_is_no_question_of_rights() {
+    fn permission_denied_with_reason_maps_to_conflict() {
         let mut status = Status::permission_denied("enrolment token t1 was revoked");
         assert_eq!(Failure::of_status(&status).exit, Exit::NotAllowed);
         status.metadata_mut().insert(REASON_KEY, "TokenRevoked".parse().unwrap());
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn another_context_is_advised_to_who_may_not_ask_and_not_where_the_fleet_refuses() {
+    fn context_hint_is_shown_only_for_authorization_errors() {
         let mut status = Status::permission_denied("x");
         assert!(Failure::of_status(&status).next.is_some_and(|next| next.contains("--context")));
         status.metadata_mut().insert(REASON_KEY, "Denied".parse().unwrap());
@@ -254,13 +256,13 @@ mod tests {
     }
 
     #[test]
-    fn a_servers_words_cannot_steer_the_terminal() {
+    fn server_message_cannot_inject_terminal_escapes() {
         let failure = Failure::of_status(&Status::not_found("no node \u{1b}[2J"));
         assert_eq!(failure.message, "no node \\u{1b}[2J");
     }
 
     #[test]
-    fn a_refused_client_certificate_is_not_allowed() {
+    fn rejected_client_certificate_maps_to_not_allowed() {
         let alert = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateExpired);
         let error = std::io::Error::other(alert);
         let failure = Failure::of_tls(&error).unwrap();

@@ -1,6 +1,7 @@
-//! An inventory: a row for each machine, with the name and the pool that it should get. It may be
-//! another tool's file: `formats` takes it apart, `columns` knows what its keys mean, `values` how
-//! they are written, and `reader` makes the rows.
+//! Reads machine inventories: one row per machine, with its intended node name and pool.
+//!
+//! The file may come from another tool. `formats` parses it into records, `columns` maps keys to
+//! their meaning, `values` parses the cells, and `reader` builds the rows.
 
 mod columns;
 #[cfg(test)]
@@ -15,33 +16,35 @@ use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 
 pub use formats::decode;
 
-/// How roles and groups of control planes end in other tools, with letters only.
+/// Suffixes of control-plane role and group names in other tools, after removing non-alphanumeric
+/// characters.
 const CONTROL_PLANE: [&str; 4] = ["controlplane", "controlplanes", "master", "masters"];
 
-/// What a file lists.
+/// The machines listed in an inventory file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inventory {
     rows: Vec<Row>,
-    /// For another tool's file: which columns were read as what, and which were not.
+    /// Notes on how the columns of a third-party file were interpreted, and which were ignored.
     pub notes: Vec<String>,
 }
 
-/// One machine.
+/// One machine of an inventory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Row {
-    /// Its line or entry in the file, for messages.
+    /// The row's line or entry in the file, for error messages.
     place: String,
-    /// Empty: the one that `roles` point to, or else the only pool of workers.
+    /// The pool name. If empty, the pool is derived from `roles`, or is the only worker pool.
     pool: String,
-    /// Its roles or groups in another tool.
+    /// The machine's roles or groups in another tool.
     roles: Vec<String>,
     node: NamedNode,
 }
 
-/// Reads a table with a header, JSON, YAML, or an inventory of Ansible.
+/// Parses an inventory from a table with a header, JSON, YAML, or an Ansible inventory.
 ///
 /// # Errors
-/// A sentence that names the row.
+/// Returns a message if the file is malformed or empty, or if a row is invalid or a duplicate. The
+/// message names the row.
 pub fn read(text: &str) -> Result<Inventory, String> {
     let records = formats::records(text)?;
     let mut reader = reader::Reader::of(&records);
@@ -53,7 +56,8 @@ pub fn read(text: &str) -> Result<Inventory, String> {
 }
 
 impl Row {
-    /// Refuses a row with the name or the machine of an earlier one: one of the two would be lost.
+    /// Rejects a row with the same name or machine as `earlier`, because one would overwrite the
+    /// other.
     fn check(&self, earlier: &Self) -> Result<(), String> {
         let (Self { place, node, .. }, first) = (self, &earlier.place);
         if node.name == earlier.node.name {
@@ -69,10 +73,10 @@ impl Row {
     }
 }
 
-/// The pool that a machine's roles in another tool point to: one of the same name, or the only one
-/// of that role.
+/// Maps a machine's roles in another tool to a pool: the pool with the same name, or else the only
+/// pool with that role.
 fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
-    // `type=cp` is a label of Tinkerbell.
+    // `type=cp` is a Tinkerbell label.
     let roles = roles.iter().flat_map(|roles| roles.split([',', '|'])).map(|role| role.trim_start_matches("type="));
     let roles: Vec<String> = roles.map(columns::squash).collect();
     let is_control = |role: &String| role == "cp" || CONTROL_PLANE.iter().any(|end| role.ends_with(end));
@@ -84,11 +88,13 @@ fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     named.find(|pool| !is_control || pool.role == role).or(only)
 }
 
-/// Adds these machines to the pools of a cluster as named nodes. An existing entry of the same name
-/// is replaced. One for the same machine under another name is refused, or replaced if `rename`.
+/// Adds the inventory's machines to the cluster's pools as named nodes. An existing entry with the
+/// same name is replaced. An entry for the same machine under another name is replaced only if
+/// `rename` is set.
 ///
 /// # Errors
-/// A sentence that names the row.
+/// Returns a message naming the row if its pool is unknown or conflicts with the existing entry, or
+/// if it would rename a machine without `rename`.
 pub fn name_in(spec: &mut ClusterSpec, inventory: Inventory, rename: bool) -> Result<(), String> {
     let rows = inventory.rows;
     let new: BTreeSet<&NodeName> = rows.iter().map(|row| &row.node.name).collect();
@@ -142,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn csv_and_json_say_the_same() {
+    fn csv_and_json_inventories_are_equivalent() {
         let csv = "# rack 7\nName, Pool, MAC, Address\nn1, cp, 52-54-00-00-00-01, 192.0.2.11\nn2,,52:54:00:00:00:02 52:54:00:00:00:03,\n";
         let json = r#"[{"name":"n1","pool":"cp","mac":"52:54:00:00:00:01","address":"192.0.2.11"},
             {"name":"n2","mac":["52:54:00:00:00:02","52:54:00:00:00:03"]}]"#;
@@ -153,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_from_a_spreadsheet_says_the_same() {
+    fn spreadsheet_exports_parse_like_plain_csv() {
         let plain = named("name,mac\nn1,52:54:00:ab:00:01\n").unwrap();
         for text in [
             "\u{feff}Name;MAC\r\nn1;52-54-00-AB-00-01\r\n;\r\n",
@@ -165,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listed_machine_gets_another_name_only_if_that_is_asked_for() {
+    fn listed_machine_is_renamed_only_with_rename_flag() {
         let mut spec = named("name,serial\nn1,S1\n").unwrap();
         let rows = || read("name,serial\nn9,S1\n").unwrap();
         assert!(name_in(&mut spec, rows(), false).unwrap_err().contains("listed as n1; --rename"));
@@ -174,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_that_makes_no_sense_is_named() {
+    fn invalid_row_errors_name_row_and_problem() {
         for (text, why) in [
             ("name,mac\n", "no machine"),
             ("name,mac\n,52:54:00:00:00:01\n", "line 2: it has no name"),
@@ -194,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_is_named_already_stays_in_its_pool_and_gets_what_is_new() {
+    fn reimport_updates_named_node_and_keeps_its_pool() {
         let mut spec = named("name,pool,mac\nn1,cp,52:54:00:00:00:01\n").unwrap();
         name_in(&mut spec, read("name,serial\nn1,S1\n").unwrap(), false).unwrap();
         assert_eq!(spec.pools[0].nodes.len(), 1);

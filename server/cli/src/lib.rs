@@ -1,10 +1,17 @@
-//! The operator's command line: a client of `muster.admin.v1`, and the program that starts the
-//! server itself.
+//! The `muster` command-line interface: a client of the `muster.admin.v1` gRPC API, and the entry
+//! point for running a server.
 //!
-//! In reading order: [`args`] is what can be typed; [`run`] picks the command; `command` holds one
-//! file per command; `client` and [`context`] reach a server; `console` and `show` decide how
-//! answers look; [`exit`] says how it ended. Data goes to standard output, words to standard error.
-//! There is no state here and no decision about a cluster.
+//! [`args`] defines the command line, and [`run`] dispatches a parsed command. API commands live in
+//! `command`, one file each. They select a fleet through [`context`] and call it through a
+//! [`client::Session`], which fails over between servers. Commands that need server code, such as
+//! `serve`, are supplied by the binary as [`Runners`], so this crate does not depend on the
+//! server's crates.
+//!
+//! `console` and `show` format the output: data goes to stdout and messages to stderr. Errors are
+//! reported as a [`Failure`] with one of the exit codes in [`exit`]. [`dashboard`] and [`doctor`]
+//! present the fleet's health, and [`cluster_file`] and [`inventory`] parse input files.
+//!
+//! The crate holds no fleet state and makes no decisions about clusters.
 
 pub mod args;
 pub mod client;
@@ -44,38 +51,38 @@ use crate::doctor::host::HostLook;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// The backup of a stopped server, and the files of the snapshots of etcd that belong to it.
+/// The backup of a stopped server, and the paths of the etcd snapshot files that belong to it.
 pub type StoppedBackup = (Archive, Vec<std::path::PathBuf>);
 
-/// What a runner returns; its error may be a [`Failure`], whose exit code is then kept.
+/// The future returned by a runner. If its error is a [`Failure`], that exit code is used.
 pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 
-/// The commands that are not API clients. `main` supplies them, so that this crate does not depend
-/// on the server's crates.
+/// Implementations of the commands that are not API clients. `main` supplies them, so that this
+/// crate does not depend on the server's crates.
 #[derive(Debug, Clone, Copy)]
 pub struct Runners {
-    /// Runs a server until it is told to end.
+    /// Runs a server until it is shut down.
     pub serve: fn(ServeArgs) -> Task,
-    /// Brings rehearsed machines to Ready, on the fleet of a context if there is one.
+    /// Brings simulated machines to Ready, on the given context's fleet if there is one.
     pub rehearse: fn(RehearseArgs, Option<Context>) -> Task,
     /// Initialises and starts the packaged service.
     pub init: fn(&InitServerArgs) -> Result<(), Failure>,
-    /// Asks a fleet to take this host in as a server.
+    /// Requests that this host join a fleet as a server.
     pub join: fn(JoinServerArgs) -> Task,
-    /// Works on the disk of a server that does not run.
+    /// Runs an offline command on the data directory of a stopped server.
     pub storage: fn(StorageCommand) -> Task,
-    /// Encrypts all data of a stopped server to an operator's key, and names the files of the
-    /// snapshots of etcd that belong to it.
+    /// Encrypts all data of a stopped server to the given public key, and lists the etcd snapshot
+    /// files that belong to it.
     pub backup: fn(StoppedArgs, SealingPublicKey) -> Task<StoppedBackup>,
-    /// Inspects this host as a server's host. The flag says whether a context file exists.
+    /// Inspects this host for `muster doctor`. The flag is whether a context file exists.
     pub look: fn(&DoctorArgs, bool) -> HostLook,
-    /// Fills the data directory of a stopped server from a decrypted backup.
+    /// Restores the data directory of a stopped server from a decrypted backup.
     pub restore: fn(RestoreArgs, Contents) -> Task,
-    /// The command line of `muster-agent`, for its manual pages.
+    /// Returns the command-line definition of `muster-agent`, for generating its manual pages.
     pub agent: fn() -> clap::Command,
 }
 
-/// Runs one command line to its end.
+/// Runs a parsed command line and returns its exit code.
 pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     let environment = Environment::of_process();
     let mut console = Console::of_process(&cli.globals, &environment);
@@ -85,8 +92,8 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     }
     let outcome = match cli.command {
         Command::Serve(args) => {
-            // This thread serves the log and the peers. The server starts more threads for the
-            // rest.
+            // This thread serves the Raft log and the peers. The server starts more threads for
+            // everything else.
             done(block_on(Builder::new_multi_thread().worker_threads(1), (runners.serve)(args)))
         }
         Command::Rehearse(args) => {
@@ -123,7 +130,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             failure.exit
         }
     };
-    // If the pipe was closed, there is nobody left to report the error to.
+    // If the pipe was closed, the error cannot be reported anyway.
     let _ = std::io::stdout().flush();
     exit.into()
 }
@@ -146,7 +153,7 @@ fn block_on<T>(threads: &mut Builder, task: Task<T>) -> Result<T, Failure> {
     }
 }
 
-/// Runs a client's command on this thread, and its connections on another one. A question or a full
+/// Runs a client command on this thread and its connections on a worker thread. A prompt or a full
 /// pipe blocks this thread, and a server closes a connection that does not answer its pings.
 fn block_on_client(
     limit: Option<Duration>,
@@ -155,7 +162,7 @@ fn block_on_client(
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start: {error}")))?;
     let outcome = runtime.block_on(time_limit::within(limit, Box::pin(task)));
-    // Do not wait for a name server that is still being asked.
+    // Do not wait for DNS lookups that are still in progress.
     runtime.shutdown_background();
     outcome
 }
@@ -165,11 +172,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connections_are_served_while_a_command_waits_for_an_answer() {
+    fn connections_are_served_while_command_blocks_on_prompt() {
         let outcome = block_on_client(None, async {
             let (served, heard) = std::sync::mpsc::channel();
             tokio::spawn(async move { served.send(()) });
-            // Blocks the thread, as a question does.
+            // Block the thread, as a prompt does.
             heard.recv_timeout(Duration::from_secs(60)).unwrap();
             Ok(Exit::Done)
         });

@@ -1,5 +1,5 @@
-//! New files that others must not read. They never replace an existing file, and get their name
-//! only when they are complete.
+//! Atomic creation of private files. A file never replaces an existing one, and appears under its
+//! name only when it is complete.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -10,10 +10,10 @@ use tempfile::NamedTempFile;
 
 use crate::exit::{Exit, Failure};
 
-/// Begins a file for `path` in the same folder, mode 0600.
+/// Creates a temporary file with mode 0600 in the directory of `path`.
 ///
 /// # Errors
-/// Those of the disk.
+/// Fails if the directory does not exist, or on any other I/O error.
 pub(crate) fn begin(path: &Path) -> io::Result<NamedTempFile> {
     let folder = folder_of(path);
     if !folder.is_dir() {
@@ -24,26 +24,29 @@ pub(crate) fn begin(path: &Path) -> io::Result<NamedTempFile> {
     tempfile::Builder::new().permissions(mode).prefix(".muster").tempfile_in(folder)
 }
 
-/// Gives the file its name. On return it is either durable or absent.
+/// Syncs the temporary file and renames it to `path`. On return the file is either durable or
+/// absent.
 ///
 /// # Errors
-/// [`io::ErrorKind::AlreadyExists`] if the name was taken meanwhile; those of the disk.
+/// Returns [`io::ErrorKind::AlreadyExists`] if `path` was created in the meantime, or any other I/O
+/// error.
 pub(crate) fn keep(file: NamedTempFile, path: &Path) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist_noclobber(path).map_err(|error| error.error)?;
     sync_directory(folder_of(path))
 }
 
-/// Refuses a path that already exists.
+/// Checks that `path` does not exist yet.
 ///
 /// # Errors
-/// With what to do.
+/// Fails if it exists, with a hint to choose another name.
 pub(crate) fn refuse_taken(path: &Path, what: &str) -> Result<(), Failure> {
-    // A dangling symlink takes the name, too. An unreadable folder is reported later, by the write.
+    // A dangling symlink also counts as existing. An unreadable directory is reported later, by the
+    // write.
     if path.symlink_metadata().is_ok() { Err(taken(path, what)) } else { Ok(()) }
 }
 
-/// The failure for a name that is taken.
+/// Returns the failure for a path that already exists.
 pub(crate) fn taken(path: &Path, what: &str) -> Failure {
     Failure::new(Exit::Conflict, format!("{} is there already, and no {what} is ever overwritten", path.display()))
         .with_next("choose another name")

@@ -1,5 +1,5 @@
-//! How each kind of thing looks to people. JSON and YAML need nothing of this: they are the
-//! messages themselves.
+//! Human-readable formatting of each resource kind. JSON and YAML output serializes the API
+//! messages directly instead.
 
 mod certificates;
 mod cluster;
@@ -37,8 +37,8 @@ pub(super) use voters::Voters;
 
 use crate::console::Table;
 
-/// The columns of a table, separated by blanks, and what fills them: the first `narrow` for
-/// `-o table`, all for `-o wide`.
+/// The space-separated column names of a table. `-o table` shows the first `narrow` columns, and
+/// `-o wide` shows all.
 struct Columns {
     all: &'static str,
     narrow: usize,

@@ -1,9 +1,9 @@
-//! `muster support FILE`: a support bundle with the state of this host and its fleet.
+//! `muster support FILE`: creates a support bundle with the state of this host and its fleet.
 //!
-//! Reading order: this file says what goes in; `secrets` removes secrets from all texts; `names`
-//! replaces private names by stand-ins; `archive` writes the file.
+//! `collect` gathers the contents, `secrets` redacts secrets, `names` replaces private names with
+//! pseudonyms, and `archive` writes the file.
 //!
-//! Absent on purpose: sending it. The sender should read it first.
+//! The bundle is deliberately never uploaded: the user should review it first.
 
 mod archive;
 mod collect;
@@ -24,10 +24,10 @@ use crate::exit::{Exit, Failure};
 use crate::new_file;
 use names::Names;
 
-/// What the file is called in the message that its name is taken.
+/// The noun for the output file in the "already exists" error.
 const WHAT: &str = "archive";
 
-/// What is never in an archive, and where it is instead.
+/// The data that is never included in a bundle, each with an explanation.
 const LEFT_OUT: [(&str, &str); 5] = [
     ("private keys", "whoever has one acts as that operator, server or machine, or signs for a cluster"),
     ("tokens", "their public ids are in fleet/tokens.json; a token itself lets machines in"),
@@ -36,7 +36,7 @@ const LEFT_OUT: [(&str, &str); 5] = [
     ("the audit log", "muster audit export has it, if it is asked for"),
 ];
 
-/// A file of the archive.
+/// A file in the support bundle.
 #[derive(Debug, Clone, Serialize)]
 struct Part {
     path: String,
@@ -45,19 +45,19 @@ struct Part {
     text: String,
 }
 
-/// Something that is not in it.
+/// An item that is not in the bundle, with the reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 struct Missing {
     what: String,
     why: String,
 }
 
-/// What will be in the archive.
+/// The contents of a support bundle.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Bundle {
     files: Vec<Part>,
-    /// What could not be collected.
+    /// The items that could not be collected.
     missing: Vec<Missing>,
     left_out: Vec<Missing>,
 }
@@ -83,7 +83,8 @@ impl Bundle {
         }
     }
 
-    /// What is in it, what is not, and why: for the screen, and for whoever opens the archive.
+    /// Renders the table of contents, including the omitted items and why. It is printed and also
+    /// stored in the archive.
     fn contents(&self) -> String {
         let list = |header: [&'static str; 2], rows: &mut dyn Iterator<Item = (&str, &str)>| {
             let mut table = Table::new(header);
@@ -103,7 +104,7 @@ impl Bundle {
     }
 }
 
-/// Makes the archive from whatever can be collected.
+/// Creates the support bundle from whatever data can be collected.
 pub(super) async fn run(
     args: &SupportArgs,
     look: &HostLook,

@@ -1,8 +1,8 @@
-//! Whether all is well in a fleet, and if not, what needs a person. Both dashboards, `status` and
-//! `doctor` ask [`Verdict::of`], so they can't disagree.
+//! Evaluates a fleet's health and lists the problems that need attention. Both dashboards, `status`
+//! and `doctor` use [`Verdict::of`], so they always agree.
 //!
-//! Absent on purpose: I/O, a clock, and colours. What only `doctor` can measure (its own host,
-//! ports, certificates) stays there.
+//! This module deliberately has no I/O, clock or colours. Checks that only `doctor` can perform
+//! (its own host, ports and certificates) stay in that module.
 
 mod advice;
 mod away;
@@ -23,187 +23,193 @@ use crate::console::{plain, span};
 
 pub(crate) use away::reason as away_reason;
 
-/// The most names in one text.
+/// Maximum number of names listed in one message.
 const NAMED_MAX: usize = 3;
 
-/// What a client knows of a fleet.
+/// A client's view of a fleet, which is the input of a [`Verdict`].
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Known<'a> {
     pub(crate) nodes: Vec<&'a Node>,
     pub(crate) clusters: Vec<&'a Cluster>,
-    /// The last status that a server gave, with the list of servers. `None`: there never was one.
+    /// The last status received from a server, including the server list. `None` if none was ever
+    /// received.
     pub(crate) status: Option<&'a Status>,
     pub(crate) contact: Contact,
-    /// When a majority of the servers last confirmed these records. `None`: not known.
+    /// When a quorum last confirmed these records, if known.
     pub(crate) confirmed: Option<Timestamp>,
-    /// The time by the fleet's clock, which the times in the records are of.
+    /// The current time on the fleet's clock, which the timestamps in the records also use.
     pub(crate) now: Timestamp,
 }
 
-/// Whether the servers answer this client now.
+/// The state of this client's connection to the servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Contact {
-    /// One does. Its status says whether a majority is behind it.
+    /// A server responds. Its status indicates whether it has quorum.
     #[default]
     Answers,
-    /// None does. With the last error.
+    /// No server responds. Contains the last error.
     Silent(String),
-    /// They answer, and refuse this operator. With their words.
+    /// The servers reject this user. Contains their error message.
     Refused(String),
 }
 
-/// What kind of thing is wrong. The order is that of the list: causes come before their effects.
+/// The kind of a problem. Problems are listed in this order, so that causes come before their
+/// effects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) enum Kind {
-    /// No server answers.
+    /// No server is reachable.
     NoServer,
-    /// The servers refuse this operator.
+    /// The servers reject this user.
     Refused,
-    /// No majority of the voters answers.
+    /// The voters have no quorum.
     NoMajority,
-    /// No leader was reached, and a majority has answered only moments ago.
+    /// No leader was reached, although a quorum responded moments ago.
     NoLeader,
-    /// One server does not answer the leader.
+    /// A server does not respond to the leader.
     ServerDown,
-    /// The fleet's data was put back to an earlier time.
+    /// The fleet's data was rolled back to an earlier state.
     DataWentBack,
-    /// Muster has paused a cluster because its records or its clock are in doubt.
+    /// Muster has paused a cluster because its records or clock may be wrong.
     SafetyPause,
     /// A condition of a cluster is False or Unknown.
     ClusterUnhealthy,
-    /// A static Pod of a control plane is stopped or not ready, and no condition of its cluster
-    /// shows that yet.
+    /// A control plane's static Pod is stopped or not ready, and no cluster condition reflects that
+    /// yet.
     ControlPlaneDown,
     /// A cluster's manifests could not be applied.
     ManifestsFailed,
-    /// Several machines of one pool are away.
+    /// Several machines of one pool are disconnected.
     PoolAway,
-    /// A machine fell silent: it lost its power or its network.
+    /// A machine stopped responding, probably because it lost power or network.
     Silent,
-    /// A machine's agent closed its connection without a word: it was killed, or crashed.
+    /// A machine's agent closed its connection unexpectedly, because it was killed or crashed.
     AgentGone,
-    /// A machine's agent was stopped on purpose, as at a shutdown.
+    /// A machine's agent was stopped cleanly, for example during a shutdown.
     AgentStopped,
-    /// A machine is away, and nobody saw how it went.
+    /// A machine is disconnected, and no server observed the cause.
     Away,
     /// The Node of a joined machine was deleted.
     NodeMissing,
-    /// A machine's agent lives, and its kubelet does not.
+    /// A machine's agent is running, but its kubelet is not.
     KubeletDown,
-    /// A machine that had joined is not Ready any more.
+    /// A joined machine is no longer Ready.
     NotReady,
-    /// A machine has joined, and no network plugin runs on it.
+    /// A machine has joined, but no network plugin runs on it.
     NoNetworkPlugin,
     /// A machine is locked.
     Locked,
     /// A machine's join has failed.
     Failed,
-    /// Something on a machine holds its join back, such as a missing kubeadm.
+    /// A preflight failure, such as a missing kubeadm, blocks a machine's join.
     Unfit,
     /// A machine has been in one phase of its join for too long.
     Stuck,
-    /// An upgrade or a reboot does not go on without a person.
+    /// An upgrade or reboot has stopped and needs manual intervention.
     MaintenanceStopped,
-    /// An upgrade, a reboot or a drain has made no progress for long, or is paused.
+    /// An upgrade, reboot or drain is paused or has made no progress for a long time.
     MaintenanceWaits,
-    /// A cluster has had no snapshot of its etcd for hours.
+    /// A cluster has had no etcd snapshot for hours.
     SnapshotOld,
-    /// A cluster uses other keys than those that an export of its newest snapshot would have.
+    /// A cluster's keys differ from those that an export of its latest snapshot would contain.
     StalePki,
-    /// A machine or a server waits for an operator's approval.
+    /// A machine or server is waiting for approval.
     Approval,
-    /// Workers without a disk are coming back by themselves.
+    /// Diskless workers are rejoining automatically.
     ComingBack,
-    /// Certificates of a cluster are valid, and will need attention.
+    /// A cluster's certificates are still valid but will need attention.
     CertificatesEnd,
 }
 
-/// How much a problem matters.
+/// The severity of a problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Severity {
-    /// Something is broken, and needs a person.
+    /// Something is broken and needs intervention.
     Broken,
-    /// Nothing is broken, and a person has to decide.
+    /// Nothing is broken, but a user must make a decision.
     Decide,
-    /// It is shown, and needs nobody yet: a machine that has only just gone away.
+    /// Informational; no action is needed yet, as for a machine that has only just disconnected.
     Notice,
 }
 
-/// One thing that is wrong. All texts are one line, safe for a terminal, and without backticks.
+/// A problem in the fleet. All text fields are single lines, escaped for the terminal and without
+/// backticks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Problem {
     pub(crate) kind: Kind,
     pub(crate) severity: Severity,
-    /// The type of the cluster's condition that it reports, if any.
+    /// The type of the cluster condition that this problem reports, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) condition: Option<&'static str>,
-    /// Who it is about: a machine's name, `server 2`, a pool, a cluster, or `the fleet`.
+    /// The affected resource: a machine's name, `server 2`, a pool, a cluster, or `the fleet`.
     pub(crate) subject: String,
-    /// What is wrong, in a few words that include the subject. No machine's own text is in it.
+    /// A short description that includes the subject. It contains no free text from a machine.
     pub(crate) what: String,
-    /// Why, as far as it is known. It may quote a machine.
+    /// The cause, as far as it is known. It may quote text from a machine.
     pub(crate) reason: String,
-    /// What to type, and where.
+    /// The suggested fix: which command to run, and where.
     pub(crate) next: String,
-    /// The ids of the machines that it is about; empty for servers and clusters.
+    /// The IDs of the affected machines. Empty for server and cluster problems.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) nodes: Vec<String>,
 }
 
 impl Problem {
-    /// Something that is broken, and is about no machine.
+    /// Creates a problem of severity `Broken` that refers to no machine.
     fn new(kind: Kind, subject: &str, what: &str, reason: &str, next: &str) -> Self {
         // The servers mark commands with backticks.
         let [subject, what, reason, next] = [subject, what, reason, next].map(|text| plain(text).replace('`', ""));
         Self { kind, severity: Severity::Broken, condition: None, subject, what, reason, next, nodes: Vec::new() }
     }
 
-    /// Its heading in a list. One that the sentence does not count says so.
+    /// Returns the problem's heading for a list. Notices are marked, because the summary does not
+    /// count them.
     pub(crate) fn heading(&self) -> String {
         let mark = if self.severity == Severity::Notice { " (needs nobody yet)" } else { "" };
         format!("{}{mark}", self.what)
     }
 }
 
-/// How one machine is, for its tile.
+/// The state of a machine as shown on its tile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MachineState {
-    /// It waits for a decision, or something is wrong with it while its agent is there.
+    /// The machine is waiting for a decision, or has a problem while its agent is connected.
     NeedsPerson,
-    /// Its agent is not connected, whether or not that needs a person yet.
+    /// The agent is disconnected, whether or not that needs attention yet.
     Away,
-    /// It is on its way to Ready and needs nobody.
+    /// The machine is progressing towards Ready without intervention.
     Joining,
-    /// It is Ready, and its agent is connected.
+    /// The machine is Ready and its agent is connected.
     Ready,
-    /// An operator has denied it. It needs nobody, and is not counted.
+    /// The machine was denied. It needs no attention and is not counted.
     Denied,
 }
 
-/// All that is wrong in a fleet.
+/// The result of a fleet health evaluation: a summary and all problems.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Verdict {
-    /// "All is well: 200 machines Ready, 3 servers.", or "3 things need you. First: …".
+    /// The one-line health summary: the machine and server counts if healthy, otherwise the number
+    /// of problems and the first one.
     pub(crate) sentence: String,
-    /// The worst first.
+    /// The problems, most severe first.
     pub(crate) problems: Vec<Problem>,
-    /// For a header: "3 of 3 servers, server 1 leads", or "no leader: changes are refused".
+    /// The server status for a header, such as "3 of 3 servers, server 1 leads".
     #[serde(skip)]
     pub(crate) servers: String,
-    /// By node id.
+    /// The state of each machine, by node ID.
     #[serde(skip)]
     states: BTreeMap<String, MachineState>,
 }
 
 impl Verdict {
-    /// Judges a fleet. Takes time in proportion to its machines: call it once for a screen.
+    /// Evaluates a fleet's health. The cost is linear in the number of machines, so call it once
+    /// per rendered screen.
     pub(crate) fn of(known: &Known<'_>) -> Self {
         let (states, mut of_machines) = machines::judge(known);
         let of_conditions = conditions::problems(known, &mut of_machines);
-        // Without a majority the other records may be old, and nothing can be done about them.
+        // Without quorum the other records may be stale, and their problems cannot be fixed anyway.
         let mut problems = match servers::outage(known) {
             Some(outage) => vec![outage],
             None => [servers::problems(known), of_conditions, clusters::problems(known), of_machines].concat(),
@@ -213,17 +219,17 @@ impl Verdict {
         Self { sentence, problems, servers: servers::header(known), states }
     }
 
-    /// The severity of the worst problem, for the sentence's colour. `None`: all is well.
+    /// Returns the severity of the worst problem, or `None` if the fleet is healthy.
     pub(crate) fn severity(&self) -> Option<Severity> {
         self.problems.first().map(|problem| problem.severity)
     }
 
-    /// The problems that need a person: all but notices.
+    /// Returns the problems that need attention, which excludes notices.
     pub(crate) fn needs(&self) -> impl Iterator<Item = &Problem> {
         self.problems.iter().filter(|problem| problem.severity != Severity::Notice)
     }
 
-    /// How one of the machines that were judged is.
+    /// Returns the evaluated state of `node`.
     pub(crate) fn state(&self, node: &Node) -> MachineState {
         self.states.get(&node.id).copied().unwrap_or(MachineState::Joining)
     }
@@ -248,20 +254,20 @@ fn sentence(known: &Known<'_>, problems: &[Problem], states: &BTreeMap<String, M
     format!("All is well: {} Ready{joining}, {servers}{upgraded}.", several(ready, "machine"))
 }
 
-/// `1 server`, `3 servers`.
+/// Formats a count with a pluralized noun, such as `1 server` or `3 servers`.
 fn several(count: usize, thing: &str) -> String {
     format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
 }
 
-/// `a, b, c and 4 more`.
+/// Formats a truncated list of names, such as `a, b, c and 4 more`.
 fn some_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
     let more = names.len().saturating_sub(NAMED_MAX);
     let shown = names.take(NAMED_MAX).collect::<Vec<_>>().join(", ");
     if more == 0 { shown } else { format!("{shown} and {more} more") }
 }
 
-/// ` for 2m`, or nothing in the first minute. Whole minutes only, so that a screen reader does not
-/// read the sentence again each second.
+/// Formats a duration as ` for 2m`, or as an empty string during the first minute. Only whole
+/// minutes are shown, so that a screen reader does not repeat the summary every second.
 fn lasting(seconds: i64) -> String {
     match u64::try_from(seconds / 60) {
         Ok(minutes @ 1..) => format!(" for {}", span(minutes * 60)),
@@ -269,13 +275,13 @@ fn lasting(seconds: i64) -> String {
     }
 }
 
-/// The time at which a server gave that status, by the fleet's clock.
+/// Returns the time on the fleet's clock at which `status` was produced.
 pub(crate) fn fleet_time(status: &Status) -> Option<Timestamp> {
     Timestamp::from_second(status.server_time.as_ref()?.seconds).ok()
 }
 
 impl Known<'_> {
-    /// Seconds since then; 0 if there is no such time.
+    /// Returns the seconds elapsed since `then`, or 0 if it is `None`.
     fn since(&self, then: Option<&muster_proto::Timestamp>) -> i64 {
         then.map_or(0, |then| self.now.as_second().saturating_sub(then.seconds))
     }

@@ -7,7 +7,7 @@ use super::machine::Machine;
 use super::transport::{Append, Appended};
 use super::types::Raft;
 
-/// The queue in front of openraft's.
+/// Serializes `AppendEntries` requests before they reach openraft's unbounded queue.
 #[derive(Default)]
 pub(super) struct AppendQueue {
     /// Set while openraft processes a message. Stays set if the caller was cancelled meanwhile.

@@ -13,14 +13,15 @@ use super::codec;
 /// takes about a millisecond.
 pub const ENTRY_COMMANDS_MAX: usize = 256;
 
-/// Proposals in one entry at most: their headers must fit beside the commands.
+/// Maximum proposals per entry. Their headers must fit in the record together with the commands.
 pub const ENTRY_PROPOSALS_MAX: usize = 64;
 
-/// Nothing more is added to an entry beyond this many bytes. An entry is one fsync and one message
-/// to each peer; at 256 KiB neither delays a heartbeat.
+/// Size in bytes beyond which no more commands are added to an entry. An entry costs one fsync and
+/// one message to each peer; at 256 KiB neither delays a heartbeat.
 pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 
-/// The largest command in bytes: alone in its entry it still fits one record.
+/// Maximum size of a command in bytes. An entry with only that command still fits in one storage
+/// record.
 pub const COMMAND_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - codec::BATCH_OVERHEAD_BYTES;
 
 /// Capacity of the queue of commands, in bytes. It is counted in units of [`ROOM_UNIT_BYTES`],
@@ -31,12 +32,12 @@ pub const ROOM_BYTES: usize = 16 * 1024 * 1024;
 /// Every queued command counts as at least this many bytes.
 pub const ROOM_UNIT_BYTES: usize = 4 * 1024;
 
-/// Units of room that a command of this size takes.
+/// Returns the number of queue capacity units that a command of `bytes` bytes occupies.
 pub(super) fn room_units(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(ROOM_UNIT_BYTES)).unwrap_or(u32::MAX)
 }
 
-/// The size of an entry, or of a proposal, that is being put together.
+/// The running size of an entry or proposal that is being assembled.
 #[derive(Debug, Default)]
 pub(super) struct EntrySize {
     proposals: usize,
@@ -66,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_bounded_in_commands_proposals_and_bytes() {
+    fn entry_size_limits_commands_proposals_and_bytes() {
         for (proposals, commands, bytes, fit) in [
             (1, 1, 1, ENTRY_PROPOSALS_MAX),
             (0, 1, 1, ENTRY_COMMANDS_MAX),
@@ -79,14 +80,14 @@ mod tests {
     }
 
     #[test]
-    fn the_largest_command_goes_alone() {
+    fn largest_command_gets_its_own_entry() {
         let mut size = EntrySize::default();
         assert!(size.add(1, 1, COMMAND_BYTES_MAX));
         assert!(!size.add(1, 1, 1));
     }
 
     #[test]
-    fn an_entry_of_many_proposals_fits_a_record() {
+    fn entry_with_maximum_proposals_fits_one_record() {
         let headers = ENTRY_PROPOSALS_MAX * codec::BATCH_OVERHEAD_BYTES;
         assert!(ENTRY_BYTES_TARGET + headers <= PAYLOAD_BYTES_MAX);
     }

@@ -1,4 +1,4 @@
-//! Starts a group from a state instead of from nothing: for the restore of a backup.
+//! Bootstraps a Raft group from an existing state. Used to restore a backup.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,8 @@ impl<M: Machine> Consensus<M> {
     /// on return. After an error the directory is unusable.
     ///
     /// # Errors
-    /// [`OpenError::Settings`] if the directory has a log already, and those of storage.
+    /// Returns [`OpenError::Settings`] if the directory already contains a log, or any storage
+    /// error.
     pub async fn bootstrap_from(options: Options, peer: Peer, machine: &M) -> Result<(), OpenError> {
         let Options { data_dir, id, .. } = options;
         let directory = DataDirectory::open(&data_dir)?;
@@ -89,7 +90,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_group_goes_on_from_the_state_it_was_given_and_keeps_what_follows() {
+    async fn bootstrapped_group_keeps_initial_state_and_later_writes() {
         let home = tempfile::tempdir().unwrap();
         let mut machine = TestMachine::default();
         machine.apply(9, muster_state::Stamp { now_ms: 5 }, Write::new("before"));
@@ -107,7 +108,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_directory_with_a_log_is_left_alone() {
+    async fn bootstrap_rejects_directory_with_existing_log() {
         let home = tempfile::tempdir().unwrap();
         Consensus::bootstrap_from(mk_options(&home), mk_peer(), &TestMachine::default()).await.unwrap();
         let again = Consensus::bootstrap_from(mk_options(&home), mk_peer(), &TestMachine::default()).await;

@@ -1,5 +1,5 @@
-//! Notifications for watchers. A watcher gets every relevant change in order, or is told that it
-//! missed some and must read the state again.
+//! Change notifications for watchers. A watcher receives every relevant change in order, or a
+//! signal that it missed some and must read the state again.
 //!
 //! Other changes do not wake a watcher: a server applies hundreds of commands a second, and has a
 //! dozen tasks that wait for rare changes.
@@ -12,19 +12,19 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 
 use super::machine::Machine;
 
-/// How many entries a watcher may lag behind. Beyond that it resynchronises from the state, which
-/// costs one read. A longer queue would cost memory for each of thousands of streams.
+/// Maximum number of entries that a watcher may lag behind. Beyond that it resynchronises from the
+/// state, which costs one read. A longer queue would cost memory for each of thousands of streams.
 pub const WATCHER_ENTRIES_MAX: usize = 1024;
 
-/// One item of a watch.
+/// A notification delivered to a watcher.
 pub enum Update<M: Machine> {
-    /// What one log entry changed.
+    /// The changes made by one log entry.
     Changed {
-        /// The entry's index. State that is read after this holds at least this entry.
+        /// The entry's index. Any state read after this update includes the entry.
         index: u64,
-        /// The entry's time.
+        /// The entry's timestamp.
         stamp: Stamp,
-        /// The changes, in order; at least one concerns the watcher.
+        /// The changes, in order. At least one matches the watcher's filter.
         changes: Arc<[M::Change]>,
     },
     /// Changes were missed, because the watcher was slow or a snapshot was installed. Read the
@@ -43,14 +43,14 @@ impl<M: Machine> Clone for Update<M> {
     }
 }
 
-/// A watch on changes from now on.
+/// A subscription to the state changes that are applied after its creation.
 pub struct Changes<M: Machine> {
     updates: mpsc::Receiver<Update<M>>,
     missed: Arc<AtomicBool>,
 }
 
 impl<M: Machine> Changes<M> {
-    /// Waits for the next item; `None` once this server's consensus has stopped.
+    /// Waits for the next update. Returns `None` once this server's consensus has stopped.
     pub async fn next(&mut self) -> Option<Update<M>> {
         if self.missed.load(Ordering::Acquire) {
             self.skip();
@@ -59,7 +59,7 @@ impl<M: Machine> Changes<M> {
         self.updates.recv().await
     }
 
-    /// Drops the items that have come so far. State that is read afterwards contains them all.
+    /// Discards all queued updates. Any state read afterwards includes their changes.
     pub fn skip(&mut self) {
         self.missed.swap(false, Ordering::AcqRel);
         while self.updates.try_recv().is_ok() {}
@@ -77,7 +77,7 @@ type Concerns<C> = Box<dyn Fn(&C) -> bool + Send>;
 struct Watcher<M: Machine> {
     concerns: Concerns<M::Change>,
     updates: mpsc::Sender<Update<M>>,
-    /// Its queue was full.
+    /// Set when an update was dropped because the watcher's queue was full.
     missed: Arc<AtomicBool>,
 }
 
@@ -88,7 +88,8 @@ impl<M: Machine> Default for Watchers<M> {
 }
 
 impl<M: Machine> Watchers<M> {
-    /// Adds a watcher, which hears of the entries that hold a change for which `concerns` is true.
+    /// Adds a watcher that receives every entry with at least one change for which `concerns`
+    /// returns true.
     pub(super) fn add(&self, concerns: impl Fn(&M::Change) -> bool + Send + 'static) -> Changes<M> {
         let (sender, updates) = mpsc::channel(WATCHER_ENTRIES_MAX);
         let missed = Arc::new(AtomicBool::new(false));
@@ -99,7 +100,7 @@ impl<M: Machine> Watchers<M> {
         Changes { updates, missed }
     }
 
-    /// Sends an update to the watchers that it concerns. Never blocks.
+    /// Sends an update to every watcher whose filter matches. Never blocks.
     pub(super) fn tell(&self, update: &Update<M>) {
         for watcher in self.all().iter() {
             let is_concerned = match update {

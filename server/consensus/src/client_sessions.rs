@@ -16,14 +16,14 @@ pub(super) struct ClientSessions<M: Machine> {
     pub(super) servers: BTreeMap<ServerId, Session<M::Reply>>,
 }
 
-/// The session of one server.
+/// The Raft client session of one server, used to deduplicate its proposals.
 #[derive(Clone)]
 pub(super) struct Session<R> {
     /// The latest generation (start count) in which the server proposed anything.
     pub(super) generation: u64,
-    /// Replies below this number are forgotten.
+    /// The lowest sequence number that is still pending. Replies below it have been discarded.
     pub(super) first_pending: u64,
-    /// Replies to proposals that were carried out, by number.
+    /// Replies to applied proposals, by sequence number.
     pub(super) replies: BTreeMap<u64, Arc<[R]>>,
 }
 
@@ -86,7 +86,7 @@ impl<M: Machine> ClientSessions<M> {
         outcome
     }
 
-    /// Ends the sessions of servers that left. Their numbers are never used again.
+    /// Removes the sessions of servers that are no longer members. Server ids are never reused.
     pub(super) fn keep_members(&mut self, is_member: impl Fn(ServerId) -> bool) {
         self.servers.retain(|server, _| is_member(*server));
     }

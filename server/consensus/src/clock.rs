@@ -1,8 +1,8 @@
-//! The fleet's time. It follows the clocks of a majority of the voters, so a single wrong clock has
-//! no effect.
+//! Fleet time: the timestamps of log entries. It follows the clocks of a quorum of voters, so a
+//! single wrong clock has no effect.
 //!
-//! Reading order: this file (a machine's own clock), [`reckoning`] (pure: computes the fleet's time
-//! from clocks that may be wrong), [`keeper`] (queries the other servers and provides timestamps).
+//! Reading order: this file (the local wall clock), [`reckoning`] (pure: estimates fleet time from
+//! clocks that may be wrong), [`keeper`] (queries the other servers and provides timestamps).
 
 pub(super) mod keeper;
 mod reckoning;
@@ -11,11 +11,11 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A machine's wall clock. It may be wrong, and may jump at any moment.
 pub trait Clock: Send + Sync + 'static {
-    /// Milliseconds since 1970.
+    /// Returns the current time in milliseconds since the Unix epoch.
     fn now_ms(&self) -> u64;
 }
 
-/// The clock of this machine.
+/// The operating system's wall clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemClock;
 

@@ -1,4 +1,4 @@
-//! The frozen bytes of what consensus stores, and the only place that converts.
+//! The stable on-disk encoding of all consensus data. No other module converts to or from it.
 //!
 //! ```text
 //! entry    = version:u8 kind:u8 term:u64be body     the index is the storage record's
@@ -10,14 +10,14 @@
 //! snapshot's meta = {"format":2,"last":{…},"membership_at":{…},"configs":[[1]],"peers":{…}}
 //! ```
 //!
-//! A batch's commands belong to its proposals in order, by number; `"fence":5` in a proposal names
-//! the only term it may be carried out in. A batch without `proposals` belongs to no client
-//! session, and all of it is carried out; only tests make one. An entry's version is that of the
-//! state that its reader must know: [`muster_state::version`]. What a snapshot's state looks like
-//! is said in [`snapshot`].
+//! A batch's commands are assigned to its proposals in order, using each proposal's `commands`
+//! count. `"fence":5` in a proposal names the only term in which it may be applied. A batch without
+//! `proposals` belongs to no client session and is applied in full; only tests create one. An
+//! entry's version is the state version that its reader must support: [`muster_state::version`].
+//! The encoding of a snapshot's state is described in [`snapshot`].
 //!
-//! A record of another format or version, of an unknown kind or with an unknown command stops the
-//! server: to skip it would let this replica's state drift from the others'.
+//! A record with another format or version, an unknown kind or an unknown command stops the server.
+//! Skipping it would make this replica diverge from the others.
 
 mod batch;
 mod proposal;
@@ -38,7 +38,7 @@ pub use batch::{Rendered, batch, pack, parse_batch};
 pub use proposal::{parse_proposal, render_proposal};
 pub(super) use snapshot::{parse_state, render_state};
 
-/// The number of the format of all but entries, as described in the header of this file.
+/// The format version of all records except log entries. See the module documentation.
 pub const FORMAT: u8 = 2;
 
 const BLANK: u8 = 0;
@@ -46,33 +46,33 @@ const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 const ENTRY_HEAD_BYTES: usize = 1 + 1 + 8;
 
-/// Stored bytes that this program cannot decode. The error never quotes them: they may be secret.
+/// An error decoding stored bytes. The message never quotes the bytes, because they may be secret.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Another version of this program wrote them.
+    /// The record was written in an unsupported format by another version of Muster.
     #[error("{what} has format {found}, this program knows {FORMAT}: another version of muster wrote it")]
     Format {
-        /// The record that can't be read.
+        /// A description of the record that cannot be read.
         what: &'static str,
-        /// The number found.
+        /// The format version found in the record.
         found: u64,
     },
-    /// Only a newer version of this program can apply the entry.
+    /// The entry requires a newer version of Muster.
     #[error(
         "a log entry needs version {needed} of the state, and this program knows {} at most: install the one that the other servers run \
          (`muster server list`), or a later one",
         version::newest()
     )]
     Newer {
-        /// What a program must know to apply it.
+        /// The state version required to apply the entry.
         needed: Version,
     },
     /// The bytes are malformed.
     #[error("{what} cannot be read: {detail}")]
     Form {
-        /// The record that can't be read.
+        /// A description of the record that cannot be read.
         what: &'static str,
-        /// Where it went wrong.
+        /// The reason for, or position of, the failure.
         detail: String,
     },
 }
@@ -87,7 +87,7 @@ impl Error {
 /// timestamp and the proposal's header.
 pub const BATCH_OVERHEAD_BYTES: usize = 384;
 
-/// The payload of the storage record for an entry.
+/// Encodes an entry as the payload of a storage record.
 #[must_use]
 pub fn render_entry<M: Machine>(entry: &Entry<M>) -> Vec<u8> {
     let (kind, body) = match &entry.payload {
@@ -102,23 +102,24 @@ pub fn render_entry<M: Machine>(entry: &Entry<M>) -> Vec<u8> {
     bytes
 }
 
-/// The version of the state that a program must know to apply an entry.
+/// Returns the state version that a binary must support to apply `entry`.
 fn needed<M: Machine>(entry: &Entry<M>) -> Version {
     let EntryPayload::Normal(batch) = &entry.payload else { return version::FIRST };
     let commands = batch.parts().iter().flat_map(|part| part.commands.iter());
     commands.map(M::needed).max().unwrap_or(version::FIRST)
 }
 
-/// Checks that this program is new enough to apply all of these entries.
+/// Checks that this binary is new enough to apply all of the encoded entries.
 ///
 /// # Errors
-/// [`Error::Newer`].
+/// Returns [`Error::Newer`] if an entry requires a newer state version.
 pub fn check_versions<'a>(entries: impl IntoIterator<Item = &'a Vec<u8>>) -> Result<(), Error> {
     let newest = entries.into_iter().filter_map(|bytes| bytes.first()).max().copied().map(Version);
     newest.filter(|needed| *needed > version::newest()).map_or(Ok(()), |needed| Err(Error::Newer { needed }))
 }
 
-/// The size of what [`render_entry`] makes; an estimate for memberships, which are small.
+/// Returns the size of the output of [`render_entry`]. For memberships, which are small, the size
+/// is an estimate.
 #[must_use]
 pub fn entry_bytes<M: Machine>(entry: &Entry<M>) -> usize {
     ENTRY_HEAD_BYTES
@@ -129,10 +130,10 @@ pub fn entry_bytes<M: Machine>(entry: &Entry<M>) -> usize {
         }
 }
 
-/// The entry that a storage record at `index` carries.
+/// Decodes the entry in the storage record at `index`.
 ///
 /// # Errors
-/// [`Error`].
+/// Returns an [`Error`] if the bytes are malformed or require a newer state version.
 pub fn parse_entry<M: Machine>(index: u64, bytes: &[u8]) -> Result<Entry<M>, Error> {
     let what = "a log entry";
     let (head, body) = bytes.split_at_checked(ENTRY_HEAD_BYTES).ok_or_else(|| Error::form(what, "too short"))?;
@@ -154,7 +155,7 @@ pub fn parse_entry<M: Machine>(index: u64, bytes: &[u8]) -> Result<Entry<M>, Err
     Ok(Entry { log_id: log_id(term, index), payload })
 }
 
-/// Renders a vote.
+/// Encodes a vote.
 #[must_use]
 pub fn render_vote(vote: &Vote) -> Vec<u8> {
     to_json(&VoteForm {
@@ -166,31 +167,31 @@ pub fn render_vote(vote: &Vote) -> Vec<u8> {
     .into_bytes()
 }
 
-/// Reads a vote.
+/// Decodes a vote.
 ///
 /// # Errors
-/// [`Error`].
+/// Returns an [`Error`] if the bytes are malformed or have an unsupported format.
 pub fn parse_vote(bytes: &[u8]) -> Result<Vote, Error> {
     let form: VoteForm = from_formatted("the vote", bytes)?;
     let leader_id = openraft::LeaderId { term: form.term, voted_for: form.server };
     Ok(Vote { leader_id, committed: form.committed })
 }
 
-/// Renders a log id.
+/// Encodes a log id.
 #[must_use]
 pub fn render_log_id(id: &LogId) -> Vec<u8> {
     to_json(&PositionForm { format: FORMAT, term: id.leader_id.term, index: id.index }).into_bytes()
 }
 
-/// Reads a log id.
+/// Decodes a log id.
 ///
 /// # Errors
-/// [`Error`].
+/// Returns an [`Error`] if the bytes are malformed or have an unsupported format.
 pub fn parse_log_id(bytes: &[u8]) -> Result<LogId, Error> {
     from_formatted("a log position", bytes).map(|form: PositionForm| log_id(form.term, form.index))
 }
 
-/// Renders a snapshot's metadata.
+/// Encodes a Raft snapshot's metadata.
 #[must_use]
 pub fn render_meta(meta: &SnapshotMeta) -> Vec<u8> {
     let MembershipForm { configs, peers } = MembershipForm::new(meta.last_membership.membership());
@@ -204,10 +205,10 @@ pub fn render_meta(meta: &SnapshotMeta) -> Vec<u8> {
     .into_bytes()
 }
 
-/// Reads what [`render_meta`] made.
+/// Decodes the output of [`render_meta`].
 ///
 /// # Errors
-/// [`Error`].
+/// Returns an [`Error`] if the bytes are malformed or have an unsupported format.
 pub fn parse_meta(bytes: &[u8]) -> Result<SnapshotMeta, Error> {
     let form: MetaForm = from_formatted("a snapshot's description", bytes)?;
     let membership_at = form.membership_at.map(|id| id.log_id());
@@ -295,7 +296,7 @@ fn to_json(form: &impl Serialize) -> String {
 }
 
 fn from_json<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
-    // One check of all bytes costs less than a check of each string in them.
+    // Validating UTF-8 once is cheaper than validating each string.
     from_text(what, std::str::from_utf8(bytes).map_err(|_| Error::form(what, "not UTF-8"))?)
 }
 
@@ -311,7 +312,7 @@ fn from_formatted<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Resu
     from_json(what, bytes)
 }
 
-/// Where JSON went wrong, without serde's message, which quotes the value.
+/// Describes the kind and position of a JSON error. Omits serde's message, which quotes the value.
 fn place(error: &serde_json::Error) -> String {
     format!("{:?} error at line {} column {}", error.classify(), error.line(), error.column())
 }

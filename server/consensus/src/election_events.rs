@@ -1,5 +1,5 @@
-//! Inputs of the [election timer](super::election_timer): when a leader was last heard, whether it
-//! is still connected, and the responses to vote requests.
+//! Inputs of the [election timer](super::election_timer): the time of the last message from a
+//! leader, whether the leader is still connected, and the responses to vote requests.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -20,21 +20,22 @@ pub(super) enum ElectionEvent {
     /// Like `VotedAlready`, but the logs are equal and the voter chose a candidate with a higher
     /// id. The higher id retries first.
     EqualCandidate(Vote),
-    /// A connection that the leader had made to this server has ended.
+    /// An incoming connection from the leader has closed.
     LeaderDisconnected,
 }
 
 /// Collects election events; cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct ElectionEvents {
-    /// When a leader was last heard. Locked only for a single read or write.
+    /// The time of the last message from a leader. Locked only for a single read or write.
     heard: Arc<Mutex<Instant>>,
     last: watch::Sender<Option<ElectionEvent>>,
     lost: watch::Sender<bool>,
 }
 
 impl ElectionEvents {
-    /// Starts as if a leader was just heard, to give the leader time to contact this server.
+    /// Starts as if a leader's message had just arrived, to give the leader time to contact this
+    /// server.
     pub(super) fn new() -> Self {
         Self {
             heard: Arc::new(Mutex::new(Instant::now())),
@@ -49,23 +50,25 @@ impl ElectionEvents {
         self.lost.send_if_modified(std::mem::take);
     }
 
-    /// Records that the election timeout has passed. Returns false if it had before.
+    /// Records that the election timeout has passed. Returns false if that was already recorded.
     pub(super) fn lose_leader(&self) -> bool {
         self.lost.send_if_modified(|lost| !std::mem::replace(lost, true))
     }
 
-    /// True from an election timeout until a leader is heard. openraft itself names the last leader
-    /// until the term changes, which it does not without a majority.
+    /// Returns a flag that is true from an election timeout until the next message from a leader.
+    /// openraft itself reports the last leader until the term changes, which never happens without
+    /// a quorum.
     pub(super) fn leader_lost(&self) -> watch::Receiver<bool> {
         self.lost.subscribe()
     }
 
-    /// When a leader was last heard, or when this server started if none was.
+    /// Returns the time of the last message from a leader, or this server's start time if there was
+    /// none.
     pub(super) fn leader_heard_at(&self) -> Instant {
         *self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Time since a leader was last heard.
+    /// Returns the time since the last message from a leader.
     pub(super) fn silence(&self) -> Duration {
         self.leader_heard_at().elapsed()
     }
@@ -94,7 +97,7 @@ impl ElectionEvents {
         self.last.send_replace(Some(ElectionEvent::LeaderDisconnected));
     }
 
-    /// Watches events from now on.
+    /// Subscribes to future events.
     pub(super) fn watch(&self) -> watch::Receiver<Option<ElectionEvent>> {
         self.last.subscribe()
     }
@@ -118,7 +121,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_candidate_learns_why_it_was_refused() {
+    async fn vote_rejection_is_classified_by_cause() {
         let own = Vote::new(4, 1);
         let answer = |vote, index, granted| VoteResponse { vote, last_log_id: log(index), vote_granted: granted };
         assert_eq!(after(answer(own, 9, true)), None);
@@ -130,7 +133,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn silence_ends_when_a_leader_speaks() {
+    async fn leader_message_resets_silence() {
         let election_events = ElectionEvents::new();
         tokio::time::advance(Duration::from_secs(2)).await;
         assert_eq!(election_events.silence(), Duration::from_secs(2));

@@ -1,17 +1,18 @@
 //! Decides when this voter starts an election.
 //!
-//! openraft's own timer ticks every one and a half heartbeats, and picks its random timeout only
-//! once per process. Two voters with similar timeouts then campaign at the same tick, term after
-//! term. This timer picks a new random timeout for every wait, campaigns only after a
+//! openraft's own timer ticks every 1.5 heartbeats, and picks its random timeout only once per
+//! process. Two voters with similar timeouts then campaign at the same tick, term after term. This
+//! timer picks a new random timeout for every wait, campaigns only after a
 //! [pre-vote](super::pre_vote), and uses the responses to vote requests:
 //!
 //! - A candidate that was rejected by a voter with a longer log waits longer, so that voter can
-//!   win. This is for voters of older releases, which do not know the pre-vote.
+//!   win. This is for voters of older releases, which do not support pre-vote.
 //! - A candidate that was rejected only because the voter had already voted retries at once in the
-//!   next term. Of two simultaneous candidates with equal logs, the one with the higher id does.
-//! - A voter that sees the leader's connection close, and hears nothing more, campaigns as soon as
-//!   the others' leases allow it. The OS closes the connections of a process that dies. A leader
-//!   that only stalls keeps them open, and gets more time.
+//!   next term. Of two simultaneous candidates with equal logs, the one with the higher id retries
+//!   first.
+//! - A voter that sees the leader's connection close, and receives nothing more, campaigns as soon
+//!   as the other voters' leases allow it. The OS closes the connections of a process that dies. A
+//!   leader that only stalls keeps them open, and gets more time.
 //!
 //! A server does not campaign before its transport is open: no leader could have reached it.
 
@@ -48,22 +49,22 @@ struct Wait {
     vote: Vote,
     /// Start of the wait. A later message from a leader restarts it.
     since: Instant,
-    /// How long to wait without hearing a leader.
+    /// How long to wait without a message from a leader.
     patience: Duration,
-    /// When the leader's connection closed, and the shorter timeout that applies if the leader is
-    /// not heard afterwards.
+    /// When the leader's connection closed, and the shorter timeout that applies if no message from
+    /// the leader follows.
     disconnected: Option<(Instant, Duration)>,
     /// Consecutive elections lost because the voters had already voted.
     lost: u32,
-    /// When the wait was extended, after a pre-vote that failed or a stall of this process, and its
-    /// new end. Applies only if no leader is heard afterwards.
+    /// When the wait was extended, after a failed pre-vote or a stall of this process, and its new
+    /// deadline. Applies only if no message from a leader follows.
     extended: Option<(Instant, Instant)>,
 }
 
-/// Returns a random duration between zero and the argument.
+/// A function that returns a random duration between zero and its argument.
 type Draw = fn(Duration) -> Duration;
 
-/// A random election timeout.
+/// Returns a random election timeout.
 fn timeout(timings: Timings, draw: Draw) -> Duration {
     timings.election_min + draw(timings.election_max.saturating_sub(timings.election_min))
 }
@@ -103,7 +104,8 @@ impl Wait {
                 self.lost += 1;
             }
             ElectionEvent::LeaderDisconnected if self.vote.committed => {
-                // Others may have heard the leader slightly later, so their leases end later.
+                // Other voters may have received the leader's last message slightly later, so their
+                // leases end later.
                 let after_lease = timings.heartbeat / 2 + draw(timings.heartbeat / 2);
                 self.disconnected = Some((now, timings.lease + after_lease));
             }
@@ -114,8 +116,9 @@ impl Wait {
         }
     }
 
-    /// Whether it is time to campaign; the timer was set to fire at `until`. If it fired late, this
-    /// process itself stalled and the leader may be fine, so the wait is extended once.
+    /// Returns whether it is time to campaign, given that the timer was set to fire at `until`. If
+    /// it fired late, this process itself stalled and the leader may be healthy, so the wait is
+    /// extended once.
     fn is_over(&mut self, until: Instant, heard: Instant, now: Instant, timings: Timings) -> bool {
         if self.until(heard) > now {
             return false;
@@ -129,7 +132,7 @@ impl Wait {
 }
 
 impl<M: Machine> ElectionTimer<M> {
-    /// Runs until openraft stops.
+    /// Runs the election timer until openraft stops.
     pub(super) async fn run(self) {
         let (mut group, mut election_events) = (self.raft.server_metrics(), self.election_events.watch());
         tokio::select! {
@@ -174,21 +177,22 @@ impl<M: Machine> ElectionTimer<M> {
         Wait::begin(vote, Instant::now(), lost, self.timings, draw)
     }
 
-    /// Starts an election if the wait is over and a majority would vote for this server. Returns
-    /// false if openraft has stopped.
+    /// Starts an election if the timeout has expired and a quorum would vote for this server.
+    /// Returns false if openraft has stopped.
     async fn stand(&self, waiting: &mut Wait, until: Instant) -> bool {
         let (heard, asked) = (self.election_events.leader_heard_at(), Instant::now());
         if !waiting.is_over(until, heard, asked, self.timings) {
             return true;
         }
         let (silent_ms, after_term) = (self.election_events.silence().as_millis(), waiting.vote.leader_id.term);
-        // Log once per lost leader: without a majority, this server asks several times a second.
+        // Log once per lost leader: without a quorum, this server runs a pre-vote several times a
+        // second.
         if self.election_events.lose_leader() {
             tracing::info!(after_term, silent_ms, "no leader is heard; asking the other voters for an election");
         }
         let would_win = pre_vote::would_win(&self.raft, &self.transport, self.timings).await;
-        // Meanwhile this server may have heard a leader, or voted for another candidate. Ask the
-        // core: the metrics show a vote only once it is on disk.
+        // Meanwhile a leader may have contacted this server, or it may have voted for another
+        // candidate. Query the core, because the metrics show a vote only once it is on disk.
         let Ok(vote) = self.raft.with_raft_state(|state| *state.vote_ref()).await else { return false };
         if !would_win || vote != waiting.vote || self.election_events.leader_heard_at() > heard {
             waiting.extended = Some((asked, asked + timeout(self.timings, draw)));
@@ -200,7 +204,7 @@ impl<M: Machine> ElectionTimer<M> {
     }
 }
 
-/// This server's vote if it is a follower or candidate that may vote; otherwise `None`.
+/// Returns this server's vote if it is a voter in the follower or candidate state.
 fn vote_of_waiting(group: &ServerMetrics) -> Option<Vote> {
     let votes = group.membership_config.membership().voter_ids().any(|id| id == group.id);
     let waits = votes && matches!(group.state, ServerState::Follower | ServerState::Candidate);

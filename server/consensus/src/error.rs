@@ -6,13 +6,13 @@ use serde::{Deserialize, Serialize};
 use super::codec;
 use super::types::ServerId;
 
-/// Why consensus could not be started. The server must not serve.
+/// An error starting consensus. The server must not serve requests after it.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     /// The disk cannot be used, or its data must not be used.
     #[error(transparent)]
     Storage(#[from] muster_storage::Error),
-    /// The data on disk was written by another version, or not by this program.
+    /// The data on disk was written by another version of Muster, or by other software.
     #[error(transparent)]
     Stored(#[from] codec::Error),
     /// A setting is invalid.
@@ -23,7 +23,7 @@ pub enum OpenError {
     Core(#[source] Box<Fatal<ServerId>>),
 }
 
-/// Why a command got no reply.
+/// An error proposing a command.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// There was no leader before the deadline; nothing was proposed.
@@ -32,16 +32,16 @@ pub enum ProposeError {
     /// The command was fenced to a term that has ended; nothing was applied.
     #[error("the term in which this was to be done is over")]
     Fenced,
-    /// Too many commands wait; nothing was proposed.
+    /// The command queue is full; nothing was proposed.
     #[error("too many commands are waiting")]
     Overloaded,
     /// This server is stopping; nothing was proposed.
     #[error("this server is stopping")]
     Unavailable,
-    /// The command does not fit an entry; nothing was proposed.
+    /// The command does not fit in a log entry; nothing was proposed.
     #[error("the command has {bytes} bytes, the limit is {limit}")]
     TooLarge {
-        /// Its size in bytes.
+        /// The size of the command in bytes.
         bytes: usize,
         /// The limit in bytes.
         limit: usize,
@@ -49,13 +49,13 @@ pub enum ProposeError {
     /// The command cannot be serialised, which is a bug; nothing was proposed.
     #[error("the command cannot be stored")]
     Malformed,
-    /// There was no answer in time. The command may have been applied, or may be yet.
+    /// The proposal timed out. The command may have been applied, or may still be.
     #[error("no answer in time: whether the command was carried out is not known")]
     TimedOut,
 }
 
 impl ProposeError {
-    /// True if the same command may be retried, here or on another server. After
+    /// Returns whether the same command may be retried, here or on another server. After
     /// [`ProposeError::TimedOut`], a retry is safe only if the state machine detects duplicates of
     /// that command.
     #[must_use]
@@ -67,33 +67,33 @@ impl ProposeError {
     }
 }
 
-/// Why a linearizable read failed.
+/// An error from a linearizable read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ReadError {
-    /// Another server leads.
+    /// This server is not the leader.
     #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
     NotLeader {
-        /// The leader, as far as this server knows.
+        /// The current leader, if known.
         leader: Option<ServerId>,
     },
     /// This server is stopping.
     #[error("this server is stopping")]
     Unavailable,
-    /// A majority did not confirm in time that this server still leads.
+    /// A quorum did not confirm the leader before the deadline.
     #[error("no majority confirmed in time that this server leads")]
     TimedOut,
 }
 
-/// Why the presumed leader did not apply a forwarded proposal.
+/// An error returned by the presumed leader for a forwarded proposal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ForwardError {
-    /// Another server leads; nothing was proposed.
+    /// This server is not the leader; nothing was proposed.
     #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
     NotLeader {
-        /// The leader, as far as this server knows.
+        /// The current leader, if known.
         leader: Option<ServerId>,
     },
-    /// Too many proposals wait; nothing was proposed.
+    /// The proposal queue is full; nothing was proposed.
     #[error("too many commands are waiting")]
     Overloaded,
     /// This server is stopping; nothing was proposed.

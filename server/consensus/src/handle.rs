@@ -1,4 +1,4 @@
-//! What other crates call: open, read, watch, stop. Proposing is in `pending`.
+//! The public API of a Raft server: open, read, watch and shut down. Proposing is in `pending`.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -34,19 +34,19 @@ use super::status::{Role, Status};
 use super::transport::Transport;
 use super::types::{Peer, Peers, Raft, ServerId};
 
-/// [`Consensus::open`] for the fleet's state. openraft's generic code is then compiled here, once,
-/// and not in each crate that opens one.
+/// Calls [`Consensus::open`] for the fleet's state. This compiles openraft's generic code once
+/// here, instead of in every calling crate.
 ///
 /// # Errors
-/// [`OpenError`].
+/// Returns an [`OpenError`] if the storage, the stored data or the settings are unusable.
 pub fn open(options: Options, transport: Arc<dyn Transport<State>>) -> Opening {
     Box::pin(Consensus::open(options, transport))
 }
 
-/// What [`open`] returns.
+/// The future returned by [`open`].
 pub type Opening = Pin<Box<dyn Future<Output = Result<Consensus<State>, OpenError>> + Send>>;
 
-/// A handle on this server's consensus; cheap to clone.
+/// A handle to this server's Raft instance. Cheap to clone.
 pub struct Consensus<M: Machine> {
     inner: Arc<Inner<M>>,
 }
@@ -78,12 +78,13 @@ struct Inner<M: Machine> {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Opens the data directory, rebuilds the state from snapshot and log, and starts Raft, which
-    /// speaks to the other servers over `transport`. A fresh server waits to be told of its group:
-    /// see [`Consensus::initialize`].
+    /// Opens the data directory, rebuilds the state from the snapshot and log, and starts Raft,
+    /// using `transport` to reach the other servers. A new server belongs to no group until a
+    /// leader adds it or [`Consensus::initialize`] is called.
     ///
     /// # Errors
-    /// [`OpenError`]; the server must not serve then.
+    /// Returns an [`OpenError`] if the storage, the stored data or the settings are unusable. The
+    /// server must not serve requests in that case.
     pub async fn open(options: Options, transport: Arc<dyn Transport<M>>) -> Result<Self, OpenError> {
         let Options { data_dir, id, disk, clock, snapshot_every, timings } = options;
         let directory = DataDirectory::open(&data_dir)?;
@@ -155,11 +156,12 @@ impl<M: Machine> Consensus<M> {
         })
     }
 
-    /// Creates a group that consists of this server. Returns `false` and does nothing if the server
-    /// already belongs to a group.
+    /// Creates a Raft group with this server as its only member. Returns `false` and does nothing
+    /// if the server already belongs to a group.
     ///
     /// # Errors
-    /// [`OpenError::Core`].
+    /// Returns [`OpenError::Core`] if openraft has stopped, or [`OpenError::Settings`] if it
+    /// rejects the membership.
     pub async fn initialize(&self, peer: Peer) -> Result<bool, OpenError> {
         // Check first: otherwise openraft would log an error at every restart.
         if self.inner.raft.is_initialized().await.map_err(core)? {
@@ -178,14 +180,14 @@ impl<M: Machine> Consensus<M> {
     /// not serve before that: the state may be stale.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`] if `within` elapses or this server stops.
     pub async fn wait_ready(&self, within: Duration) -> Result<(), ReadError> {
         self.linearizable_read(within, |_| ()).await
     }
 
-    /// The term in which this server leads and may act as leader, if any. Its state then contains
-    /// everything committed in earlier terms. The value can be slightly stale: fence commands that
-    /// must not run after the term has ended.
+    /// Watches the term in which this server may act as leader, or `None` if it may not. During
+    /// that term its state contains everything committed in earlier terms. The value can be
+    /// slightly stale: fence commands that must not run after the term has ended.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Option<u64>> {
         self.inner.leadership.clone()
@@ -198,12 +200,12 @@ impl<M: Machine> Consensus<M> {
         self.inner.shared.read_machine(look)
     }
 
-    /// Looks at state that holds everything acknowledged by anyone before this call, on any server
-    /// of the group: the leader confirms with a quorum, and this server waits until it has caught
-    /// up.
+    /// Performs a linearizable read: `look` sees every write that any server acknowledged before
+    /// this call. The leader confirms its leadership with a quorum, and this server waits until it
+    /// has caught up.
     ///
     /// # Errors
-    /// [`ReadError`]: only after `within`, or when this server stops.
+    /// Returns a [`ReadError`] if `within` elapses or this server stops.
     pub async fn linearizable_read<T>(&self, within: Duration, look: impl FnOnce(&M) -> T) -> Result<T, ReadError> {
         if is_planted(Bug::LocalRead) {
             return Ok(self.read(look));
@@ -221,21 +223,22 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Watches changes for which `concerns` holds, from now on. To miss nothing, watch first and
-    /// read after. `concerns` is asked while entries are applied: keep it short.
+    /// Subscribes to future changes for which `concerns` returns true. To miss nothing, subscribe
+    /// first and read the state afterwards. Keep `concerns` short: it runs while entries are
+    /// applied.
     #[must_use]
     pub fn watch(&self, concerns: impl Fn(&M::Change) -> bool + Send + 'static) -> Changes<M> {
         self.inner.shared.watch(concerns)
     }
 
-    /// Hashes of this server's state for the latest windows of the log, oldest first. Servers with
-    /// the same log must have the same hashes.
+    /// Watches the hashes of this server's state for the latest windows of the log, oldest first.
+    /// Servers with the same log must have the same hashes.
     #[must_use]
     pub fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.inner.shared.checkpoints()
     }
 
-    /// How consensus is doing.
+    /// Returns this server's current Raft status.
     #[must_use]
     pub fn status(&self) -> Status {
         let Inner { raft, counters, liveness, time, leader_lost, .. } = self.inner.as_ref();
@@ -246,7 +249,7 @@ impl<M: Machine> Consensus<M> {
         status
     }
 
-    /// Whether this server votes, as far as it knows.
+    /// Returns whether this server is a voter according to its local membership.
     #[must_use]
     pub fn votes(&self) -> bool {
         let group = self.inner.raft.server_metrics();
@@ -254,18 +257,19 @@ impl<M: Machine> Consensus<M> {
         group.membership_config.membership().voter_ids().any(|voter| voter == group.id)
     }
 
-    /// The time that an entry would have now, milliseconds since 1970: what times in the state are
-    /// compared with. It never stands still and never lies before the state's, and where somebody
-    /// once set the clocks wrong it may be ahead of them. Do not call it within
-    /// [`Consensus::read`].
+    /// Returns the timestamp that a new entry would get, in milliseconds since the Unix epoch. Use
+    /// it to compare with times in the state.
+    ///
+    /// It never stops and is never earlier than the state's latest timestamp, so it may be ahead of
+    /// the wall clocks if they were once set wrong. Do not call this inside [`Consensus::read`].
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.inner.time.stamp().now_ms
     }
 
-    /// This machine's clock, milliseconds since 1970, put right where a majority of the voters'
-    /// clocks say otherwise: for certificates, and whatever else is compared with clocks outside of
-    /// the fleet. Do not call it within [`Consensus::read`].
+    /// Returns the local time in milliseconds since the Unix epoch, corrected if a quorum of the
+    /// voters' clocks disagrees. Use it for certificates and anything else that is compared with
+    /// clocks outside the fleet. Do not call this inside [`Consensus::read`].
     #[must_use]
     pub fn clock_ms(&self) -> u64 {
         self.inner.time.clock_ms()
@@ -281,7 +285,8 @@ impl<M: Machine> Consensus<M> {
     /// the data directory.
     ///
     /// # Errors
-    /// [`ReadError`] if this server is behind `seen` and can't catch up `within` that time.
+    /// Returns a [`ReadError`] if this server is behind `seen` and cannot catch up before `within`
+    /// elapses.
     pub async fn has_lost(&self, seen: LogPosition, within: Duration) -> Result<bool, ReadError> {
         if self.inner.run.started_without(seen) {
             return Ok(true);
@@ -292,13 +297,14 @@ impl<M: Machine> Consensus<M> {
         Ok(seen.index > self.position().index)
     }
 
-    /// How often this server was started on its data directory, this time included.
+    /// Returns the number of times this server has started with its data directory, including this
+    /// start.
     #[must_use]
     pub fn generation(&self) -> u64 {
         self.inner.pending.generation()
     }
 
-    /// What other servers may call.
+    /// Returns the handle that serves Raft requests from other servers.
     #[must_use]
     pub fn peer(&self) -> PeerHandle<M> {
         self.inner.peer.clone()
@@ -330,8 +336,8 @@ impl<M: Machine> Consensus<M> {
         self.inner.timings
     }
 
-    /// Answers what waits, hands leadership over, saves a snapshot so that the next start is quick,
-    /// and closes the disk. Idempotent.
+    /// Completes the pending requests, transfers leadership, saves a Raft snapshot so that the next
+    /// start is quick, and closes the storage. Idempotent.
     pub async fn shutdown(&self) {
         let Some(mut parts) = self.inner.running.take() else { return };
         self.inner.queue.close();
@@ -355,7 +361,7 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// The only voter of a group starts an election at once, without waiting for the timeout.
+/// Starts an election immediately if this server is the only voter. Returns whether it did.
 async fn elect_if_alone<M: Machine>(raft: &Raft<M>, id: ServerId) -> Result<bool, OpenError> {
     let alone = raft.with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
     if alone.await.map_err(core)? { raft.trigger().elect().await.map(|()| true).map_err(core) } else { Ok(false) }

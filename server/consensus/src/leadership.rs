@@ -1,5 +1,5 @@
-//! Tracks whether this server leads *and* may act as leader: its state contains everything
-//! committed before its term, and a majority has answered it recently.
+//! Tracks whether this server is the leader *and* may act as such: its state contains everything
+//! committed before its term, and a quorum has responded to it recently.
 //!
 //! The second condition uses the arrival times of responses, not openraft's metrics, which stop
 //! updating when the disk hangs. The result can be slightly stale, so work that must not run after
@@ -14,21 +14,21 @@ use super::machine::Machine;
 use super::peer_liveness::PeerLiveness;
 use super::types::{LogId, Raft};
 
-/// Interval between checks of when a majority last answered.
+/// Interval between checks of when a quorum last responded.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// The task that watches.
+/// The task that tracks whether this server may act as leader.
 pub(super) struct Leadership<M: Machine> {
     pub(super) raft: Raft<M>,
     pub(super) applied: watch::Receiver<Option<LogId>>,
     pub(super) term: watch::Sender<Option<u64>>,
     pub(super) liveness: PeerLiveness,
-    /// After this long without an answer from a majority, another server may be the leader.
+    /// After this long without a response from a quorum, another server may be the leader.
     pub(super) lost_after: Duration,
 }
 
 impl<M: Machine> Leadership<M> {
-    /// Runs until openraft stops.
+    /// Publishes leadership changes until openraft stops.
     pub(super) async fn run(mut self) {
         let mut group = self.raft.server_metrics();
         loop {

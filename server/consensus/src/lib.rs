@@ -1,4 +1,8 @@
-//! One Raft group over one state machine: propose a command, read state, watch changes.
+//! Raft consensus for Muster's servers, built on openraft.
+//!
+//! [`Consensus`] replicates one deterministic state machine, a [`Machine`], across one Raft group.
+//! Callers on any server use it to propose commands, read the state and watch for changes. It sends
+//! requests to other servers through a [`Transport`], and serves theirs through a [`PeerHandle`].
 //!
 //! ```text
 //! pending ──> proposer ──> openraft ──> log_store ──> storage        (durable)
@@ -6,16 +10,22 @@
 //!    └──────────────── reply ────────────────┘
 //! ```
 //!
-//! Reading order: [`machine`] (what is replicated), [`handle`] (open, read, watch, stop), `pending`
-//! (a command from its caller to its reply), `proposer` (many commands, one entry, within the
-//! limits of [`batcher`]), [`codec`] (the frozen bytes; the only conversions), [`log_store`] and
-//! [`state_machine`] (openraft's two traits), [`transport`] (what is asked of a wire) with
-//! [`network`] (openraft's side of it) and [`peer`] (the receiving side), [`membership`] (who
-//! belongs to the group), `election_timer` (when a server stands for election) with `pre_vote`
-//! (whether it could win), `supervisor` (a dead core ends the process).
+//! Suggested reading order:
 //!
-//! Absent on purpose: what a command means (`muster-state`), who may send it (`api`), bytes and
-//! connections between servers (`peers`), wall-clock reads outside [`clock`].
+//! - [`machine`]: the trait of the replicated state.
+//! - [`handle`]: open, read, watch and shut down.
+//! - `pending`: tracks a command from its caller to its reply.
+//! - `proposer`: combines commands into entries, within the limits of [`batcher`].
+//! - [`codec`]: the stable on-disk encoding.
+//! - [`log_store`] and [`state_machine`]: openraft's two storage traits.
+//! - [`transport`], [`network`] and [`peer`]: the network trait, its adapter for openraft, and the
+//!   receiving side.
+//! - [`membership`]: adds, promotes and removes servers.
+//! - `election_timer` and `pre_vote`: decide when to start an election.
+//! - `supervisor`: exits the process if openraft's core fails.
+//!
+//! This crate does not define what commands mean (`muster-state`), authorize them (`api`), or
+//! manage connections between servers (`peers`). It reads the wall clock only in [`clock`].
 
 mod append_queue;
 pub mod batcher;

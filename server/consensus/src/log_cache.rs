@@ -1,5 +1,5 @@
-//! The newest entries in memory, so that applying what was just appended does not read it back from
-//! disk.
+//! An in-memory cache of the newest log entries, so that applying a new entry does not read it back
+//! from disk.
 
 use std::collections::VecDeque;
 
@@ -10,8 +10,8 @@ use super::types::Entry;
 /// Maximum bytes of encoded entries in the cache; parsed, they take twice as much again. Peers that
 /// lag further behind are served from disk. Freshly appended entries take a few hundred KiB.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The cache shrinks to this many bytes as entries are applied. That holds the small entries which
-/// a follower misses in one pause.
+/// The cache shrinks to this many bytes as entries are applied. That is enough for the small
+/// entries that a follower misses during one pause.
 const APPLIED_BYTES_MAX: usize = 128 * 1024;
 
 /// A contiguous range of entries that ends with the last entry of the log.
@@ -27,12 +27,13 @@ impl<M: Machine> Default for LogCache<M> {
 }
 
 impl<M: Machine> LogCache<M> {
-    /// Index of the first entry here.
+    /// Returns the index of the oldest cached entry.
     pub(super) fn first(&self) -> Option<u64> {
         self.entries.front().map(|(entry, _)| entry.log_id.index)
     }
 
-    /// Adds the newest entry of the log and forgets the oldest if there are too many bytes.
+    /// Adds the newest entry of the log, and evicts the oldest entries while the cache is too
+    /// large.
     pub(super) fn push(&mut self, entry: Entry<M>, bytes: usize) {
         self.entries.push_back((entry, bytes));
         self.bytes += bytes;
@@ -41,32 +42,33 @@ impl<M: Machine> LogCache<M> {
         }
     }
 
-    /// Entries up to `applied` are needed only for peers from now on. Forgets all but the last few:
-    /// a peer that lacks more is served from disk. A follower keeps them too: it may lead next.
+    /// Evicts all but the last few entries up to `applied`. Only peers still need them, and a peer
+    /// that is further behind is served from disk. A follower also keeps the last few, because it
+    /// may become the leader.
     pub(super) fn shrink(&mut self, applied: u64) {
         while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + BEHIND_MAX <= applied) {
             self.forget_first();
         }
     }
 
-    /// Forgets entries from `from` on.
+    /// Removes the entries at index `from` and above.
     pub(super) fn truncate(&mut self, from: u64) {
         while self.entries.back().is_some_and(|(entry, _)| entry.log_id.index >= from) {
             self.bytes -= self.entries.pop_back().map_or(0, |(_, bytes)| bytes);
         }
     }
 
-    /// Forgets entries up to and with `upto`.
+    /// Removes the entries up to and including index `upto`.
     pub(super) fn purge(&mut self, upto: u64) {
         while self.first().is_some_and(|first| first <= upto) {
             self.forget_first();
         }
     }
 
-    /// The entries in `from..to` that the log has; `None` if the cache begins after `from`.
+    /// Returns the log's entries in `from..to`, or `None` if the cache begins after `from`.
     pub(super) fn range(&self, from: u64, to: u64) -> Option<Vec<Entry<M>>> {
         let first = self.first().filter(|first| *first <= from)?;
-        // There are no holes, so an index says where an entry lies.
+        // The entries are contiguous, so the offset follows from the index.
         let place =
             |index: u64| usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX).min(self.entries.len());
         let (from, to) = (place(from), place(to));
@@ -95,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn applied_entries_stay_only_if_they_are_small_or_among_the_last() {
+    fn shrink_keeps_only_small_or_recent_entries() {
         let first_kept = |bytes, applied| {
             let mut cache = LogCache::default();
             (1..=100).for_each(|index| cache.push(mk_entry(index), bytes));
@@ -109,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn it_keeps_the_newest_that_fit() {
+    fn cache_keeps_newest_entries_that_fit() {
         let mut cache = LogCache::default();
         for index in 0..5 {
             cache.push(mk_entry(index), CACHE_BYTES_MAX / 3);
@@ -120,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn it_follows_truncation_and_purge() {
+    fn cache_follows_truncation_and_purge() {
         let mut cache = LogCache::default();
         for index in 0..10 {
             cache.push(mk_entry(index), 10);

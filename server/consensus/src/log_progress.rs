@@ -1,9 +1,9 @@
-//! The last index of this server's log, in memory and on disk.
+//! Tracks the last index of this server's log, in memory and on disk.
 //!
 //! A leader replicates entries in parallel with writing them to its own disk. Until they are on its
 //! disk, it does not apply them or announce them as committed. So acknowledged entries are always
-//! on the disks of a majority. A restarted leader may have lost entries that it had sent, so it
-//! must not continue in its old term.
+//! on the disks of a quorum. A restarted leader may have lost entries that it had sent, so it must
+//! not continue in its old term.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use muster_state::planted::{Bug, is_planted};
 use tokio::sync::watch;
 
-/// Indices of the last entry in memory, on disk and committed. Clones share them.
+/// The last appended, durable and committed log indices. Clones share the same values.
 #[derive(Clone, Debug)]
 pub(super) struct LogProgress {
     appended: watch::Sender<Option<u64>>,
@@ -20,37 +20,36 @@ pub(super) struct LogProgress {
 }
 
 impl LogProgress {
-    /// For a log that was opened and ends with this entry.
+    /// Creates the tracker for a newly opened log whose last index is `last`.
     pub(super) fn new(last: Option<u64>) -> Self {
         Self { appended: watch::Sender::new(last), durable: watch::Sender::new(last), committed: Arc::default() }
     }
 
-    /// The last index of the log in memory; 0 if it is empty.
+    /// Returns the last index of the log in memory, or 0 if it is empty.
     pub(super) fn appended(&self) -> u64 {
         self.appended.borrow().unwrap_or(0)
     }
 
-    /// The commit index; 0 before the first commit since the start.
+    /// Returns the commit index, or 0 if nothing has been committed since startup.
     pub(super) fn committed(&self) -> u64 {
         self.committed.load(Ordering::Relaxed)
     }
 
-    /// Notes the commit index.
     pub(super) fn set_committed(&self, index: u64) {
         self.committed.store(index, Ordering::Relaxed);
     }
 
-    /// Notes that the log in memory ends with this entry.
+    /// Records the last index of the log in memory.
     pub(super) fn set_appended(&self, last: u64) {
         self.appended.send_replace(Some(last));
     }
 
-    /// Notes that the log on disk ends with this entry.
+    /// Records the last index of the log on disk.
     pub(super) fn set_durable(&self, last: u64) {
         self.durable.send_replace(Some(last));
     }
 
-    /// Notes that the log was truncated and ends with this entry, on disk too.
+    /// Records that the log was truncated to end at `last`, both in memory and on disk.
     pub(super) fn truncate(&self, last: Option<u64>) {
         self.appended.send_replace(last);
         self.durable.send_replace(last);

@@ -17,11 +17,11 @@ use super::log_progress::LogProgress;
 use super::machine::Machine;
 use super::types::{Entry, LogId, ServerId, StorageError, TypeConfig, Vote};
 
-/// Bytes of entries in one message to a peer. openraft bounds messages by count only, and a peer
-/// refuses large ones.
+/// Maximum bytes of entries in one message to a peer. openraft limits messages by entry count only,
+/// and a peer rejects large ones.
 pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 
-/// The log as openraft drives it. Calls come from one task, in order.
+/// The implementation of openraft's log storage. All calls come from one task, in order.
 pub struct LogStore<M: Machine> {
     id: ServerId,
     reader: LogReader<M>,
@@ -30,11 +30,11 @@ pub struct LogStore<M: Machine> {
     purged: Option<LogId>,
     last: Option<LogId>,
     log_progress: LogProgress,
-    /// Index up to which a snapshot is on the disk.
+    /// The last index covered by a durable Raft snapshot.
     saved: watch::Receiver<Option<u64>>,
 }
 
-/// Reads entries, for peers and for applying.
+/// A reader of log entries, used to replicate and apply them.
 pub struct LogReader<M: Machine> {
     store: Store,
     cache: Arc<Mutex<LogCache<M>>>,
@@ -47,12 +47,12 @@ impl<M: Machine> Clone for LogReader<M> {
 }
 
 impl<M: Machine> LogStore<M> {
-    /// Takes over the opened store of server `id`. `saved` says up to which index a snapshot is
-    /// durable: no entry beyond it is purged.
+    /// Wraps the opened store of server `id`. `saved` reports the last index covered by a durable
+    /// snapshot; no entry beyond it is purged.
     ///
     /// # Errors
-    /// [`storage::Error::Damaged`] if vote and log contradict each other, for instance because the
-    /// vote was lost: a server that forgot its vote may vote twice.
+    /// Returns [`storage::Error::Damaged`] if the vote and the log contradict each other, for
+    /// instance because the vote was lost. A server that has lost its vote could vote twice.
     pub async fn open(
         store: Store,
         id: ServerId,
@@ -79,24 +79,24 @@ impl<M: Machine> LogStore<M> {
         Ok(log)
     }
 
-    /// The id of the last purged entry.
+    /// Returns the id of the last purged entry.
     #[must_use]
     pub fn purged(&self) -> Option<LogId> {
         self.purged
     }
 
-    /// The id of the last entry, purged or not.
+    /// Returns the id of the last entry, even if it has been purged.
     #[must_use]
     pub fn last(&self) -> Option<LogId> {
         self.last
     }
 
-    /// The last index of the log, in memory and on disk.
+    /// Returns the tracker of the last log index, in memory and on disk.
     pub(super) fn progress(&self) -> LogProgress {
         self.log_progress.clone()
     }
 
-    /// Whether this server is the leader of the entry's term. Only that leader creates such
+    /// Returns whether this server is the leader of the entry's term. Only that leader creates such
     /// entries.
     fn leads_in_term_of(&self, entry: LogId) -> bool {
         let vote = self.vote.map(|vote| vote.leader_id);
@@ -121,7 +121,7 @@ impl<M: Machine> LogStore<M> {
         Ok(())
     }
 
-    /// The id of the entry before `index`, which is present or the last purged one.
+    /// Returns the id of the entry before `index`, which is either present or the last purged one.
     async fn log_id_before(&self, index: u64) -> Result<Option<LogId>, muster_storage::Error> {
         let Some(before) = index.checked_sub(1) else { return Ok(None) };
         if self.purged.is_some_and(|purged| purged.index >= before) {
@@ -134,11 +134,11 @@ impl<M: Machine> LogStore<M> {
 
 impl<M: Machine> LogReader<M> {
     fn cache(&self) -> MutexGuard<'_, LogCache<M>> {
-        // Nothing is awaited and nothing can panic while it is held.
+        // Nothing is awaited and nothing can panic while the lock is held.
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The entries in `from..to`, older ones from disk, newer ones from memory.
+    /// Reads the entries in `from..to`, from the cache if it has them and otherwise from disk.
     async fn read(&self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<Entry<M>>, muster_storage::Error> {
         if let Some(cached) = self.cache().range(from, to) {
             return Ok(cached);
@@ -300,7 +300,7 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         }
         if !is_planted(Bug::PurgeBeforeSnapshot) {
             let saved = self.saved.wait_for(|saved| *saved >= Some(log_id.index)).await;
-            // The state machine, which saves snapshots, is gone: this server is stopping.
+            // The state machine, which saves snapshots, has been dropped: this server is stopping.
             saved.map_err(|error| StorageIOError::write_logs(&error))?;
         }
         let point = PurgePoint { index: log_id.index, detail: codec::render_log_id(&log_id) };

@@ -1,4 +1,4 @@
-//! What is replicated, as consensus sees it.
+//! The trait for the replicated state machine.
 
 use std::collections::BTreeSet;
 
@@ -8,56 +8,57 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sha2::Sha256;
 
-/// What one command did.
+/// The result of applying one command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied<R, C> {
-    /// The reply to the proposer. A refusal is also a reply.
+    /// The reply to the proposer. A rejection is also a reply.
     pub reply: R,
-    /// What watchers are told, in order.
+    /// The changes to deliver to watchers, in order.
     pub changes: Vec<C>,
 }
 
-/// A deterministic state: equal commands in equal order make equal bytes.
+/// A deterministic state machine: the same commands in the same order produce the same bytes.
 ///
-/// It is a trait because the tests of consensus run over a small machine of their own, and because
-/// `muster-state` may not know consensus.
+/// This is a trait because the consensus tests use a small state machine of their own, and because
+/// `muster-state` must not depend on this crate.
 pub trait Machine: Clone + Default + Send + Sync + 'static {
-    /// One command with its input. Its JSON is stored for years: see [`super::codec`].
+    /// A command and its arguments. Its JSON encoding must stay stable for years: see
+    /// [`super::codec`].
     type Command: Clone + Serialize + DeserializeOwned + Send + Sync + 'static;
-    /// The answer to a command.
+    /// The reply to a command.
     type Reply: Clone + Serialize + DeserializeOwned + Send + Sync + 'static;
-    /// What a command changed, for watchers.
+    /// A change made by a command, delivered to watchers.
     type Change: Clone + Ord + Send + Sync + 'static;
 
-    /// Applies one command of the entry at `index`. No clock, no randomness, no I/O: it runs on
-    /// every server and again at every start.
+    /// Applies one command of the entry at `index`. Must not use clocks, randomness or I/O: it runs
+    /// on every server, and again at every start.
     fn apply(&mut self, index: u64, stamp: Stamp, command: Self::Command) -> Applied<Self::Reply, Self::Change>;
 
-    /// The state version that a program must know to apply this command. It is recorded in the log
-    /// entry.
+    /// Returns the state version that a binary must support to apply `command`. It is recorded in
+    /// the log entry.
     fn needed(command: &Self::Command) -> Version {
         let _ = command;
         version::FIRST
     }
 
-    /// Whether the command may wait some tens of milliseconds for others, when many come at once.
-    /// This changes when it is written, and nothing else.
+    /// Returns whether `command` may be delayed by tens of milliseconds under load, to be batched
+    /// with others. This affects only when it is written.
     fn can_wait(command: &Self::Command) -> bool {
         let _ = command;
         false
     }
 
-    /// Checks that this program supports the state's version. A command may have raised it to a
-    /// version that only newer programs know.
+    /// Checks that this binary supports the state's version. A command may have raised it to a
+    /// version that only newer binaries support.
     ///
     /// # Errors
-    /// A sentence that says what to install.
+    /// Returns a message that names the release to install.
     fn check_version(&self) -> Result<(), String> {
         Ok(())
     }
 
-    /// The latest time the state has seen; zero at first. It is part of the state, so that it
-    /// outlives the entry that brought it.
+    /// Returns the latest timestamp that the state has seen, initially zero. It is part of the
+    /// state, so it outlives the log entry that carried it.
     fn latest(&self) -> Stamp;
 
     /// Adds the changed records to the hash by which servers compare their states. Equal states
@@ -66,22 +67,22 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
         let _ = (changes, hash);
     }
 
-    /// Adds one part of the state to that hash, whether it changed or not. Successive values of
-    /// `part` cover the whole state.
+    /// Adds one part of the state to the consistency hash, whether it changed or not. Successive
+    /// values of `part` cover the whole state.
     fn hash_part(&self, part: u64, hash: &mut Sha256) {
         let _ = (part, hash);
     }
 
-    /// The whole state as bytes.
+    /// Serializes the whole state.
     ///
     /// # Errors
-    /// A message, without secrets, that says why the state cannot be serialised.
+    /// Returns a message, without secrets, if the state cannot be serialized.
     fn to_snapshot(&self) -> Result<Vec<u8>, String>;
 
-    /// The state that gave these bytes.
+    /// Restores a state from the output of [`Machine::to_snapshot`].
     ///
     /// # Errors
-    /// A sentence, without secrets, why the bytes are not a state this program knows.
+    /// Returns a message, without secrets, if the bytes are not a state that this binary supports.
     fn from_snapshot(bytes: &[u8]) -> Result<Self, String>;
 }
 

@@ -21,10 +21,10 @@ const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 /// Timeout for the next leader to win its election.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(5);
 
-/// The shorter timeout that applies when this server is stopping.
+/// The shorter leadership transfer timeout that applies when this server is stopping.
 const HAND_OVER_AT_STOP_WITHIN: Duration = Duration::from_secs(2);
 
-/// A voter that has been silent for longer is not asked to take over.
+/// A voter that has not responded for longer than this is not chosen as the next leader.
 const HAND_OVER_SILENCE_MS: u64 = 500;
 
 /// Maximum lag, in entries, of a server that takes over leadership. It can catch up in one message.
@@ -33,28 +33,28 @@ const HAND_OVER_LAG_MAX: u64 = 64;
 /// Timeout for the next leader to catch up after this leader has stopped accepting commands.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// Why the group did not change.
+/// An error from a membership change or leadership transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum MembershipError {
-    /// Another server leads; nothing was changed.
+    /// This server is not the leader; nothing was changed.
     #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
     NotLeader {
-        /// The leader, as far as this server knows.
+        /// The current leader, if known.
         leader: Option<ServerId>,
     },
     /// An earlier change is not committed yet; nothing was changed. Try again soon.
     #[error("another change of the group is under way")]
     Busy,
-    /// The group would have no voter.
+    /// The change would leave the group without voters.
     #[error("a group needs a voter")]
     NoVoter,
-    /// A voter must be a learner first.
+    /// The server is not a member. It must be added as a learner before it can be promoted.
     #[error("server {0} is not a learner of this group")]
     NotALearner(ServerId),
-    /// Only a voter that has kept up can take leadership over.
+    /// The target of a leadership transfer is not a voter, or is too far behind.
     #[error("server {0} is no voter of this group that has kept up")]
     CannotLead(ServerId),
-    /// The change may or may not have happened: look at the status, and ask again.
+    /// The change may or may not have been applied. Check the status, then retry.
     #[error("no answer in time: whether the group was changed is not known")]
     TimedOut,
     /// This server is stopping.
@@ -63,11 +63,13 @@ pub enum MembershipError {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Adds a server that receives the log and does not vote. Returns when that is committed, not
-    /// when the server has caught up; does nothing if it is a member already.
+    /// Adds a learner, which receives the log but does not vote. Returns when the change is
+    /// committed, without waiting for the server to catch up. Does nothing if it is already a
+    /// member.
     ///
     /// # Errors
-    /// [`MembershipError`].
+    /// Returns a [`MembershipError`] if this server is not the leader, another change is in
+    /// progress, or the change times out.
     pub async fn add_learner(&self, id: ServerId, peer: Peer) -> Result<(), MembershipError> {
         if leads(self.raft()) && self.status().members.contains_key(&id) {
             return self.settled(move |members| members.get_node(&id).is_some()).await;
@@ -75,10 +77,10 @@ impl<M: Machine> Consensus<M> {
         self.change(ChangeMembers::AddNodes([(id, peer)].into())).await
     }
 
-    /// Changes where a member is reached.
+    /// Changes the address of a member.
     ///
     /// # Errors
-    /// [`MembershipError::NotALearner`] for a server that is no member.
+    /// Returns [`MembershipError::NotALearner`] if the server is not a member.
     pub async fn set_peer(&self, id: ServerId, peer: Peer) -> Result<(), MembershipError> {
         match self.status().members.get(&id) {
             None => Err(MembershipError::NotALearner(id)),
@@ -91,12 +93,12 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Makes exactly these servers voters, through a joint configuration. Former voters stay as
-    /// learners.
+    /// Replaces the set of voters, using joint consensus. Former voters remain as learners.
     ///
     /// # Errors
-    /// [`MembershipError`]; after [`MembershipError::TimedOut`] the group may be left in the joint
-    /// configuration: see [`Consensus::finish_joint`].
+    /// Returns a [`MembershipError`] if the change is rejected or times out. After
+    /// [`MembershipError::TimedOut`] the group may be left in the joint configuration: see
+    /// [`Consensus::finish_joint`].
     pub async fn change_voters(&self, voters: BTreeSet<ServerId>) -> Result<(), MembershipError> {
         self.change(ChangeMembers::ReplaceAllVoters(voters)).await
     }
@@ -104,21 +106,24 @@ impl<M: Machine> Consensus<M> {
     /// Completes a change of voters that an earlier leader began. Does nothing if there is none.
     ///
     /// # Errors
-    /// [`MembershipError`].
+    /// Returns a [`MembershipError`] if this server is not the leader, another change is in
+    /// progress, or the change times out.
     pub async fn finish_joint(&self) -> Result<(), MembershipError> {
         if !self.status().joint {
             return self.settled(|members| members.get_joint_config().len() == 1).await;
         }
-        // Adding nobody to the newer configuration makes it the only one.
+        // An empty change makes openraft commit the newer configuration as the only one.
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
     /// Removes a server from the group; a voter is demoted first. Does nothing if it is not a
-    /// member. A leader should hand over before it is removed: it steps down when demoted, and the
-    /// next leader must then be asked to finish the removal.
+    /// member.
+    ///
+    /// Transfer leadership before removing the leader. Otherwise it steps down when demoted, and
+    /// the call must be repeated on the next leader to finish the removal.
     ///
     /// # Errors
-    /// [`MembershipError`].
+    /// Returns a [`MembershipError`] if the change is rejected or times out.
     pub async fn remove(&self, id: ServerId) -> Result<(), MembershipError> {
         let status = self.status();
         let Some(member) = status.members.get(&id) else {
@@ -131,24 +136,25 @@ impl<M: Machine> Consensus<M> {
         self.change(ChangeMembers::RemoveNodes([id].into())).await
     }
 
-    /// Has a snapshot made soon, if there is anything new to put into it.
+    /// Triggers a Raft snapshot in the background, if there are entries since the last one.
     ///
     /// # Errors
-    /// [`MembershipError::Unavailable`].
+    /// Returns [`MembershipError::Unavailable`] if this server is stopping.
     pub async fn trigger_snapshot(&self) -> Result<(), MembershipError> {
         self.raft().trigger().snapshot().await.map_err(|_| MembershipError::Unavailable)
     }
 
-    /// Hands leadership to a voter that has kept up, and returns when it leads.
+    /// Transfers leadership to an up-to-date voter, and returns once that voter is the leader.
     ///
     /// openraft has no leadership transfer, so this leader steps down. It stops proposing and
     /// sending heartbeats, waits until the followers' leases have expired and `to` has the whole
-    /// log, and then tells `to` to start an election. Commands are delayed meanwhile, not lost. If
+    /// log, and then asks `to` to start an election. Commands are delayed meanwhile, not lost. If
     /// `to` does not win, a normal election follows.
     ///
     /// # Errors
-    /// [`MembershipError::CannotLead`], [`MembershipError::TimedOut`];
-    /// [`MembershipError::NotLeader`] also if a third server won.
+    /// - [`MembershipError::CannotLead`] if `to` is not a reachable, up-to-date voter.
+    /// - [`MembershipError::TimedOut`] if no other server was elected in time.
+    /// - [`MembershipError::NotLeader`] if this server is not the leader, or a third server won.
     pub async fn hand_over_leadership(&self, to: ServerId) -> Result<(), MembershipError> {
         let status = self.status();
         if status.leader == Some(to) {
@@ -162,8 +168,8 @@ impl<M: Machine> Consensus<M> {
             return Err(MembershipError::CannotLead(to));
         };
         let quiet = Quiet::keep(self);
-        // With at most three voters, this server and `to` are a majority, so other leases do not
-        // matter. Otherwise wait for the lease, plus one heartbeat that may be in flight.
+        // With at most 3 voters, this server and `to` form a quorum, so other leases do not matter.
+        // Otherwise wait for the lease, plus one heartbeat that may be in flight.
         if status.voters().count() > 3 {
             tokio::time::sleep(self.timings().lease + self.timings().heartbeat).await;
         }
@@ -180,8 +186,9 @@ impl<M: Machine> Consensus<M> {
         outcome
     }
 
-    /// Tells `to` repeatedly to start an election, until another server leads. One request may not
-    /// be enough: a newly elected leader has a lease too, and grants no vote until it expires.
+    /// Repeatedly asks `to` to start an election, until another server is the leader. One request
+    /// may not be enough: a newly elected leader has a lease too, and grants no vote until it
+    /// expires.
     async fn until_another_leads(&self, to: ServerId, peer: &Peer) -> Result<ServerId, MembershipError> {
         let mut metrics = self.raft().metrics();
         loop {
@@ -213,8 +220,8 @@ impl<M: Machine> Consensus<M> {
         tokio::time::timeout(CATCH_UP_WITHIN, has_all).await.is_ok_and(|now| now.is_ok())
     }
 
-    /// If this server leads, hands leadership to the responsive voter with the least lag, so that a
-    /// restart does not cost an election timeout. Tries once, with a short timeout.
+    /// If this server is the leader, transfers leadership to the responsive voter with the least
+    /// lag, so that a restart does not cost an election timeout. Tries once, with a short timeout.
     pub(super) async fn hand_over_to_any(&self) {
         let status = self.status();
         let others = status.members.iter().filter(|(id, member)| **id != status.id && member.voter);
@@ -229,8 +236,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Confirms that the membership satisfies `is_so` and is committed. Also confirms with a
-    /// majority that this server still leads: a newer leader may have changed the membership again.
+    /// Confirms that the membership satisfies `is_so` and is committed. Also confirms with a quorum
+    /// that this server is still the leader: a newer leader may have changed the membership again.
     async fn settled(&self, is_so: impl FnOnce(&Membership) -> bool + Send + 'static) -> Result<(), MembershipError> {
         let term = self.status().term;
         let looked = self.raft().with_raft_state(|state| {
@@ -245,7 +252,7 @@ impl<M: Machine> Consensus<M> {
             ReadError::TimedOut => MembershipError::TimedOut,
             ReadError::Unavailable => MembershipError::Unavailable,
         })?;
-        // Another server may have led between the check and the majority's confirmation.
+        // Another server may have been the leader between the check and the quorum's confirmation.
         if self.status().term == term { Ok(()) } else { Err(MembershipError::Busy) }
     }
 

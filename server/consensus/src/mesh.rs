@@ -1,4 +1,4 @@
-//! A group of servers in one process, for tests: messages are calls, and any way between two
+//! An in-process Raft group for tests. Messages are function calls, and any route between two
 //! servers can be cut.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,11 +20,11 @@ use super::transport::{Append, Appended, Ballot, Installed, SnapshotChunk, Trans
 use super::types::{LogId, Peer, ServerId};
 use super::{Consensus, MembershipError, Options, PeerHandle, PreVote, ProposeError, Sender};
 
-/// Longer than anything takes that a test waits for.
+/// A timeout longer than any operation that a test waits for.
 pub const LONG: Duration = Duration::from_secs(30);
 
-/// Tests share few cores: a pause of a second costs a leader nothing, so who founded a group leads
-/// it until a test ends that.
+/// Generous timings, because tests share few cores. A 1 s pause causes no election, so the first
+/// server stays the leader until the test changes that.
 const TIMINGS: Timings = Timings {
     heartbeat: Duration::from_millis(100),
     lease: Duration::from_secs(1),
@@ -32,7 +32,7 @@ const TIMINGS: Timings = Timings {
     election_max: Duration::from_millis(1_250),
 };
 
-/// The ways between servers.
+/// An in-memory network between test servers.
 pub struct Mesh<M: Machine = TestMachine> {
     inner: Arc<Mutex<Ways<M>>>,
 }
@@ -53,19 +53,19 @@ impl<M: Machine> Default for Mesh<M> {
 struct Ways<M: Machine> {
     servers: BTreeMap<ServerId, PeerHandle<M>>,
     cut: BTreeSet<(ServerId, ServerId)>,
-    /// Servers that never hear what became of what they forwarded.
+    /// Servers that never receive the responses to their forwarded proposals.
     deaf: BTreeSet<ServerId>,
-    /// Servers that are told once to wait for an entry that will never be.
+    /// Servers whose next read index names an entry that does not exist.
     misled: BTreeSet<ServerId>,
 }
 
 impl<M: Machine> Mesh<M> {
-    /// What a server sends through.
+    /// Returns the transport for server `from`.
     pub fn end(&self, from: ServerId) -> MeshEnd<M> {
         MeshEnd { from, mesh: self.clone() }
     }
 
-    /// The server can be reached from now on.
+    /// Makes the server reachable by the others.
     pub fn connect(&self, id: ServerId, server: PeerHandle<M>) {
         self.ways().servers.insert(id, server);
     }
@@ -74,30 +74,30 @@ impl<M: Machine> Mesh<M> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Cuts the server off from all others, both ways.
+    /// Partitions the server from all others, in both directions.
     pub fn isolate(&self, id: ServerId) {
         for other in 1..=9 {
             self.ways().cut.extend([(id, other), (other, id)]);
         }
     }
 
-    /// Cuts one way: what `from` sends does not reach `to`.
+    /// Drops all messages from `from` to `to`, in that direction only.
     pub fn cut(&self, from: ServerId, to: ServerId) {
         self.ways().cut.insert((from, to));
     }
 
-    /// What the server forwards arrives, and the answer is lost.
+    /// Delivers the proposals that the server forwards, but drops their responses.
     pub fn lose_answers_to(&self, id: ServerId) {
         self.ways().deaf.insert(id);
     }
 
-    /// The next leader that the server asks how far it must read names its first entry, and is lost
-    /// with it.
+    /// Makes the server's next read index one too high, as if a new leader had reported its first
+    /// entry and then failed before replicating it.
     pub fn mislead(&self, id: ServerId) {
         self.ways().misled.insert(id);
     }
 
-    /// Mends every way.
+    /// Heals all partitions and stops dropping responses.
     pub fn mend(&self) {
         let mut ways = self.ways();
         ways.cut.clear();
@@ -111,7 +111,7 @@ impl<M: Machine> Mesh<M> {
     }
 }
 
-/// One server's end of the mesh.
+/// One server's transport on the in-memory network.
 #[derive(Clone)]
 pub struct MeshEnd<M: Machine = TestMachine> {
     from: ServerId,
@@ -119,7 +119,7 @@ pub struct MeshEnd<M: Machine = TestMachine> {
 }
 
 impl<M: Machine> MeshEnd<M> {
-    /// A cut that comes while the other end works loses the answer.
+    /// Returns `answer`, unless the route was cut while the peer was handling the request.
     fn answered<T>(&self, to: ServerId, answer: T) -> Result<T, TransportError> {
         self.mesh.server(self.from, to).map(|_| answer)
     }
@@ -184,17 +184,17 @@ impl<M: Machine> Transport<M> for MeshEnd<M> {
     }
 }
 
-/// A group of servers, each with a data directory of its own.
+/// A test Raft group in which each server has its own data directory.
 pub struct Group {
     pub mesh: Mesh,
-    /// Servers whose log is in memory, where a test can make its disk hang.
+    /// The in-memory logs, by server. A test can make their disks hang.
     disks: BTreeMap<ServerId, Memory>,
     homes: BTreeMap<ServerId, TempDir>,
     servers: BTreeMap<ServerId, Consensus<TestMachine>>,
     snapshot_every: u64,
 }
 
-/// A sender with a voter's certificate.
+/// Returns a sender with a voter's certificate.
 pub fn voter(id: ServerId) -> Sender {
     Sender { id, votes: true }
 }
@@ -203,8 +203,8 @@ pub fn peer(id: ServerId) -> Peer {
     Peer { address: format!("server-{id}:9446") }
 }
 
-/// Servers of a test that failed still run, and would end the process when their disk goes: its
-/// message is worth more.
+/// Keeps the data directories if the test panicked. Its servers are still running, and would exit
+/// the process on losing their disks, hiding the test's failure message.
 impl Drop for Group {
     fn drop(&mut self) {
         if std::thread::panicking() {
@@ -217,12 +217,12 @@ impl Drop for Group {
 }
 
 impl Group {
-    /// A group with these voters, the first of which founded it and leads.
+    /// Starts a group with the given voters. The first one initializes the group and is its leader.
     pub async fn of(voters: &[ServerId], snapshot_every: u64) -> Self {
         Self::on(BTreeMap::new(), voters, snapshot_every).await
     }
 
-    /// The same with some logs in memory.
+    /// Starts a group in which the servers in `disks` keep their logs in memory.
     pub async fn on(disks: BTreeMap<ServerId, Memory>, voters: &[ServerId], snapshot_every: u64) -> Self {
         let (mesh, homes, servers) = Default::default();
         let mut group = Self { mesh, disks, homes, servers, snapshot_every };
@@ -244,14 +244,14 @@ impl Group {
         group
     }
 
-    /// Starts a server, or starts it again where it stopped.
+    /// Starts a server, or restarts it with its existing data.
     pub async fn start(&mut self, id: ServerId) -> Consensus<TestMachine> {
         let home = self.homes.entry(id).or_insert_with(|| tempfile::tempdir().unwrap()).path().to_owned();
         let end = self.mesh.end(id);
         let server = loop {
             match Consensus::open(self.options(&home, id), Arc::new(end.clone())).await {
                 Ok(server) => break server,
-                // One that was killed lets go of its directory when its disk is idle.
+                // A killed server unlocks its directory once its disk is idle.
                 Err(super::OpenError::Storage(StorageError::Locked { .. })) => tokio::task::yield_now().await,
                 Err(error) => panic!("server {id}: {error}"),
             }
@@ -266,7 +266,7 @@ impl Group {
         Options { snapshot_every: self.snapshot_every, disk, timings: TIMINGS, ..Options::new(home, id) }
     }
 
-    /// How the server's directory is opened when it does not run.
+    /// Returns a factory of options for opening the data directory of a stopped server.
     pub fn options_of(&self, id: ServerId) -> impl Fn() -> Options + use<> {
         let home = self.homes[&id].path().to_owned();
         move || Options::new(&home, id)
@@ -276,7 +276,7 @@ impl Group {
         self.servers[&id].clone()
     }
 
-    /// Ends a server without a word, and nobody reaches it any more.
+    /// Kills a server without a graceful shutdown, and makes it unreachable.
     pub fn kill(&mut self, id: ServerId) {
         let others = {
             let mut ways = self.mesh.ways();
@@ -287,32 +287,32 @@ impl Group {
         others.iter().for_each(|other| other.disconnected(id));
     }
 
-    /// Ends the group in order.
+    /// Shuts down all servers gracefully.
     pub async fn stop(self) {
         for server in self.servers.values() {
             server.shutdown().await;
         }
         for (id, home) in &self.homes {
             if !self.servers.contains_key(id) {
-                // One that was killed may still write to what is about to be removed.
+                // A killed server may still be writing to the directory that is about to be
+                // removed.
                 until(|| DataDirectory::open(home.path()).ok()).await;
             }
         }
     }
 
-    /// Who leads, by the word of one that runs; waits for it. A leader that nobody reaches does not
-    /// count.
+    /// Waits until a running server considers itself the leader, and returns it.
     pub async fn leader(&self) -> Consensus<TestMachine> {
         until(|| {
             let leaders = self.servers.iter().filter(|(id, server)| server.status().leader == Some(**id));
-            // The one of the latest term, if an earlier one does not know yet.
+            // Prefer the latest term: a former leader may not have stepped down yet.
             leaders.max_by_key(|(_, server)| server.status().term).map(|(_, server)| server.clone())
         })
         .await
     }
 
-    /// Asks whoever leads until it is done: leaders change, and changes of the group are made one
-    /// at a time.
+    /// Retries `ask` on the current leader until it succeeds. Leaders can change, and only one
+    /// membership change runs at a time.
     pub async fn ask_leader(&self, ask: impl AsyncFn(&Consensus<TestMachine>) -> Result<(), MembershipError>) {
         loop {
             match ask(&self.leader().await).await {
@@ -335,7 +335,7 @@ impl Group {
     }
 }
 
-/// Looks until there is something; gives up, and fails, after [`LONG`].
+/// Polls `look` until it returns a value. Panics after [`LONG`].
 pub async fn until<T>(mut look: impl FnMut() -> Option<T>) -> T {
     let looking = async {
         loop {

@@ -1,4 +1,4 @@
-//! openraft's network traits on top of any [`Transport`]: deadlines, back-off and error conversion.
+//! openraft's network traits on top of any [`Transport`]: deadlines, backoff and error conversion.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -22,12 +22,12 @@ use super::replication_pace::{self, Expecting, Pace};
 use super::transport::{Append, Ballot, SnapshotChunk, Transport, TransportError, in_time};
 use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
 
-/// Back-off after a peer was unreachable; the last value repeats. The peer gets no heartbeats
+/// Backoff after a peer was unreachable; the last value repeats. The peer gets no heartbeats
 /// meanwhile, so all values are well below the election timeout.
 const BACKOFF_MS: [u64; 4] = [20, 50, 100, 200];
 
-/// A message that timed out with more bytes than this is tried again with half its entries: the
-/// link may be too slow for it.
+/// A message larger than this that times out is retried with half its entries, because the network
+/// may be too slow for it.
 const SLOW_LINK_BYTES: usize = 128 * 1024;
 
 /// How long to hold back a message that only advances the commit index, in case new entries follow
@@ -36,7 +36,7 @@ const SLOW_LINK_BYTES: usize = 128 * 1024;
 /// the previous message is answered.
 const FOLLOWED_WITHIN: Duration = Duration::from_millis(5);
 
-/// Creates the links to peers that openraft asks for.
+/// The factory of openraft's network clients, one per peer.
 pub struct Links<M: Machine> {
     id: ServerId,
     transport: Arc<dyn Transport<M>>,
@@ -80,7 +80,7 @@ impl<M: Machine> RaftNetworkFactory<TypeConfig<M>> for Links<M> {
     }
 }
 
-/// The link to one peer.
+/// openraft's network client for one peer.
 pub struct Link<M: Machine> {
     id: ServerId,
     to: ServerId,
@@ -92,7 +92,7 @@ pub struct Link<M: Machine> {
     expecting: Expecting,
     pace: Pace,
     taken: Option<LastAccepted>,
-    /// The last `AppendEntries`, with entries or as a heartbeat, failed.
+    /// Whether the last `AppendEntries`, with entries or as a heartbeat, failed.
     has_failed: bool,
 }
 
@@ -100,7 +100,7 @@ pub struct Link<M: Machine> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LastAccepted {
     vote: Vote,
-    /// The last entry that it has.
+    /// The peer's last log entry.
     last: Option<LogId>,
     committed: Option<LogId>,
 }
@@ -113,7 +113,7 @@ const HIGHER_VOTE_AFTER: Duration = Duration::from_millis(50);
 
 type Failed<E> = RPCError<ServerId, Peer, RaftError<ServerId, E>>;
 
-/// What one message is, for errors.
+/// The type and size of a message, used to convert transport errors.
 struct MessageSummary {
     action: RPCTypes,
     entries: usize,
@@ -122,7 +122,7 @@ struct MessageSummary {
 
 impl<M: Machine> Link<M> {
     /// Sends a message, with a timeout slightly shorter than openraft's so that openraft gets the
-    /// cause of a failure. `follows` tells whether a response shows that the peer follows this
+    /// cause of a failure. `follows` returns whether a response shows that the peer follows this
     /// server.
     async fn deliver<R, E: Error>(
         &self,
@@ -147,8 +147,8 @@ impl<M: Machine> Link<M> {
         }
     }
 
-    /// Whether this message can be skipped: it only advances the commit index, and new entries
-    /// follow that will carry that index too.
+    /// Returns whether this message can be skipped: it only advances the commit index, and new
+    /// entries follow that will carry that index too.
     async fn is_overtaken(&self, rpc: &Append<M>) -> bool {
         let Some(taken) = self.taken.filter(|taken| taken.vote == rpc.vote && taken.last == rpc.prev_log_id) else {
             return false;
@@ -160,12 +160,13 @@ impl<M: Machine> Link<M> {
         tokio::time::timeout(FOLLOWED_WITHIN, followed).await.is_ok()
     }
 
-    /// Whether the peer waits for a commit index that it has not been told.
+    /// Returns whether the peer is waiting for a commit index that it has not received yet.
     fn is_waited_for(&self, taken: &LastAccepted) -> bool {
         self.expecting.waits(self.to, taken.committed.map(|id| id.index))
     }
 
-    /// Repeats the commit index that the peer knows, if the new one can wait.
+    /// Replaces the message's commit index with the one that the peer already has, if the new one
+    /// can be delayed.
     fn hold_commit_back(&self, rpc: &mut Append<M>) {
         let Some((taken, last)) = self.taken.zip(rpc.entries.last()) else { return };
         let committed = rpc.leader_commit.map(|id| id.index);

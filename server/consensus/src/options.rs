@@ -1,4 +1,4 @@
-//! How consensus is opened, and the settings that openraft gets.
+//! Options for opening consensus, and the openraft configuration derived from them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,35 +11,36 @@ use super::clock::{Clock, SystemClock};
 use super::error::OpenError;
 use super::types::ServerId;
 
-/// Entries in one message to a peer at most; bytes are bounded by
+/// Maximum entries in one message to a peer. The size in bytes is limited by
 /// [`super::log_store::MESSAGE_BYTES_MAX`].
 pub const MESSAGE_ENTRIES_MAX: u64 = 64;
 
-/// Bytes of one chunk of a snapshot.
+/// Size of one Raft snapshot chunk in bytes.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 512 * 1024;
 
-/// How long one chunk may take to be received, and the last one to be installed.
+/// Timeout for receiving one snapshot chunk. For the last chunk it includes installing the
+/// snapshot.
 const SNAPSHOT_CHUNK_WITHIN: Duration = Duration::from_secs(30);
 
-/// How to open consensus.
+/// Options for starting a Raft server.
 pub struct Options {
-    /// Where everything lies; made when missing.
+    /// The data directory. It is created if missing.
     pub data_dir: PathBuf,
-    /// This server's number in the group.
+    /// This server's id in the Raft group.
     pub id: ServerId,
-    /// A disk to keep the log on instead of files: a simulation's.
+    /// A storage backend that replaces the log files, for simulations.
     pub disk: Option<Box<dyn Backend>>,
-    /// This machine's clock.
+    /// The local wall clock.
     pub clock: Arc<dyn Clock>,
-    /// Entries between two snapshots, at least one. Each costs one copy of the state; all entries
-    /// since the last are applied at start.
+    /// The number of entries between Raft snapshots, at least 1. Each snapshot costs one copy of
+    /// the state; all entries since the last one are replayed at startup.
     pub snapshot_every: u64,
-    /// How long things take between servers.
+    /// The heartbeat and election timings.
     pub timings: Timings,
 }
 
 impl Options {
-    /// The usual settings.
+    /// Creates options with the default settings.
     #[must_use]
     pub fn new(data_dir: impl Into<PathBuf>, id: ServerId) -> Self {
         Self {
@@ -53,17 +54,18 @@ impl Options {
     }
 }
 
-/// How long things take between servers. All servers of a group should have the same.
+/// Raft heartbeat and election timings. All servers of a group should use the same values.
 ///
-/// A follower starts an election when it has heard no leader for `election_max` plus a random time
-/// between `election_min` and `election_max`. If the leader's connections close, as when its
-/// process dies, the follower starts one soon after the `lease` expires.
+/// A follower starts an election when it has received nothing from a leader for `election_max` plus
+/// a random time between `election_min` and `election_max`. If the leader's connections close, as
+/// when its process dies, the follower starts one soon after the `lease` expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
     /// The heartbeat interval. openraft also uses it as the timeout of every `AppendEntries`; the
-    /// transport gets nine tenths of that.
+    /// transport gets 90% of that.
     pub heartbeat: Duration,
-    /// After hearing a leader, a server grants no vote to another server for this long.
+    /// The leader lease: after a message from a leader, a server grants no vote to another server
+    /// for this long.
     pub lease: Duration,
     /// The lower bound of the random election timeout.
     pub election_min: Duration,
@@ -72,8 +74,8 @@ pub struct Timings {
 }
 
 impl Default for Timings {
-    /// For servers in one place: a stall of half a second (a busy disk, a paused machine) costs no
-    /// election.
+    /// Returns timings for servers at one site. A stall of 0.5 s (a busy disk, a paused machine)
+    /// causes no election.
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
@@ -85,14 +87,14 @@ impl Default for Timings {
 }
 
 impl Timings {
-    /// A leader stops accepting commands when no majority has answered for this long: another
-    /// server may lead by then.
+    /// Returns how long a leader keeps accepting commands without a response from a quorum. After
+    /// that, another server may be the leader.
     pub(super) fn lost_after(self) -> Duration {
         self.election_max + self.election_min
     }
 }
 
-/// openraft's settings; its defaults are for tests on one machine.
+/// Builds the openraft configuration. openraft's defaults suit only tests on one machine.
 pub(super) fn config(snapshot_every: u64, timings: Timings) -> Result<Config, OpenError> {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
@@ -103,13 +105,14 @@ pub(super) fn config(snapshot_every: u64, timings: Timings) -> Result<Config, Op
         election_timeout_min: millis(timings.lease).saturating_sub(1),
         election_timeout_max: millis(timings.lease),
         install_snapshot_timeout: millis(SNAPSHOT_CHUNK_WITHIN),
-        // By count here, by bytes in `LogStore::limited_get_log_entries`.
+        // Messages are limited by entry count here, and by bytes in
+        // `LogStore::limited_get_log_entries`.
         max_payload_entries: MESSAGE_ENTRIES_MAX,
         // `ElectionTimer` starts elections instead.
         enable_elect: false,
         snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES as u64,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_every.max(1)),
-        // Above the distance between snapshots, else a snapshot could not help a peer that lags.
+        // Must exceed the distance between snapshots, or a snapshot could not help a lagging peer.
         replication_lag_threshold: snapshot_every.saturating_mul(2).max(1),
         // The supervisor purges the log instead, and only entries that two snapshots cover.
         max_in_snapshot_log_to_keep: u64::MAX,

@@ -1,4 +1,4 @@
-//! What runs beside openraft: the tasks, and the order in which all of it ends.
+//! The background tasks that run alongside openraft, and their shutdown order.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,7 +29,7 @@ use super::supervisor::Supervisor;
 use super::transport::Transport;
 use super::types::Raft;
 
-/// How long each part may take to stop before the others go on without it.
+/// Timeout for each task to stop. After it, shutdown continues without that task.
 pub(super) const STOP_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The storage thread and the data directory.
@@ -38,26 +38,26 @@ pub(super) struct Disk {
     pub(super) directory: DataDirectory,
 }
 
-/// The parts that must be stopped in order.
+/// The tasks and storage that must be stopped in order.
 pub(super) struct Parts {
     proposer: JoinHandle<()>,
     helpers: Vec<(&'static str, JoinHandle<()>)>,
     disk: Disk,
-    /// Tells the proposer to end.
+    /// Signals the proposer to stop.
     closing: CancellationToken,
-    /// Set before openraft is told to stop.
+    /// Set before openraft is shut down.
     stopping: Arc<AtomicBool>,
 }
 
 impl Parts {
-    /// Waits until everything that was proposed is answered. Close the queue before.
+    /// Waits until all pending proposals have completed. Close the command queue first.
     pub(super) async fn answer_what_waits(&mut self) {
         self.closing.cancel();
         ended("the proposer", &mut self.proposer).await;
     }
 
-    /// Stops openraft and what surrounds it. The directory is free for another owner only when
-    /// nothing writes to it any more.
+    /// Stops openraft, the background tasks and the storage. The data directory is unlocked only
+    /// after the last write to it.
     pub(super) async fn stop<M: Machine>(self, raft: Raft<M>) {
         let Self { proposer, helpers, disk, closing: _, stopping } = self;
         stopping.store(true, Ordering::Release);
@@ -76,8 +76,8 @@ impl Parts {
     }
 }
 
-/// The running parts. Dropping this without a shutdown still stops them, though not gracefully.
-/// Otherwise openraft's tasks would outlive their handles.
+/// The running tasks and storage. Dropping this without a shutdown still stops them, though not
+/// gracefully. Otherwise openraft's tasks would outlive their handles.
 pub(super) struct Running<M: Machine> {
     parts: Mutex<Option<Parts>>,
     raft: Raft<M>,
@@ -104,7 +104,7 @@ impl<M: Machine> Drop for Running<M> {
     }
 }
 
-/// What all tasks share.
+/// The dependencies shared by all background tasks.
 pub(super) struct Tasks<'a, M: Machine> {
     pub(super) raft: &'a Raft<M>,
     pub(super) shared: &'a Arc<Shared<M>>,
@@ -122,13 +122,13 @@ pub(super) struct Started<M: Machine> {
     pub(super) readers: mpsc::Sender<oneshot::Sender<()>>,
     pub(super) arrivals: mpsc::Sender<Arrived<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
-    /// Set while leadership is being handed over.
+    /// Set during a leadership transfer.
     pub(super) handing_over: watch::Sender<bool>,
     pub(super) running: Running<M>,
 }
 
 impl<M: Machine> Tasks<'_, M> {
-    /// Starts them.
+    /// Spawns the background tasks.
     pub(super) fn start(
         &self,
         timings: Timings,
@@ -170,7 +170,7 @@ impl<M: Machine> Tasks<'_, M> {
             timings,
         };
         let supervisor = Supervisor { raft: self.raft.clone(), counters, snapshots, stopping: stopping.clone() };
-        // It ends with its queue, or with openraft.
+        // The task ends when its queue closes or openraft stops.
         process::spawn(reads.run());
         let parts = Parts {
             proposer: process::spawn(proposer.run()),
@@ -194,7 +194,7 @@ impl<M: Machine> Tasks<'_, M> {
     }
 }
 
-/// Waits for a task to end, but not for ever.
+/// Waits up to `STOP_WAIT_MAX` for a task to end, and logs a failure or timeout.
 async fn ended(what: &str, task: impl Future<Output = Result<(), JoinError>>) {
     match tokio::time::timeout(STOP_WAIT_MAX, task).await {
         Ok(Ok(())) => {}

@@ -23,7 +23,7 @@ use super::status::{self, Member};
 use super::transport::{Append, Appended, Ballot, Installed, SnapshotChunk, TransportError, Voted};
 use super::types::{LogId, Raft, ServerId, Vote};
 
-/// The calls of other servers. Cheap to clone; it does not keep consensus running.
+/// Serves Raft requests from other servers. Cheap to clone; it does not keep consensus running.
 ///
 /// `from` is the sender as authenticated by the transport. Messages from servers that are not known
 /// members are rejected unread. Raft's own messages are accepted only from voters.
@@ -55,40 +55,40 @@ impl<M: Machine> Clone for PeerHandle<M> {
     }
 }
 
-/// A server that sends one of Raft's own messages, as its certificate names it.
+/// The sender of a Raft message, as identified by its certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sender {
-    /// Its number.
+    /// The sender's server id.
     pub id: ServerId,
-    /// It was certified as a voter.
+    /// Whether the sender's certificate is a voter's certificate.
     pub votes: bool,
 }
 
-/// Why a message was rejected.
+/// The reason why a peer's message was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
-    /// The sender does not belong to the group, as far as this server knows.
+    /// The sender is not a member of the group according to this server's log.
     #[error("server {from} does not belong to this group")]
     NotAMember {
-        /// The sender.
+        /// The sender's server id.
         from: ServerId,
     },
-    /// Only a voter leads, or stands for election.
+    /// The sender is not a voter, so it cannot be a leader or candidate.
     #[error("server {from} does not vote in this group")]
     NotAVoter {
-        /// The sender.
+        /// The sender's server id.
         from: ServerId,
     },
     /// The vote in the message is not the sender's.
     #[error("server {from} speaks for another server")]
     NotItsOwn {
-        /// The sender.
+        /// The sender's server id.
         from: ServerId,
     },
     /// The entries' indices are not consecutive, or do not continue from `prev_log_id`.
     #[error("the entries leave a gap before {index}")]
     Gap {
-        /// The first one out of place.
+        /// The index of the first entry that is out of sequence.
         index: u64,
     },
 }
@@ -122,10 +122,11 @@ impl<M: Machine> PeerHandle<M> {
     }
 
     /// Handles entries or a heartbeat from a leader. A server with an empty log accepts them from
-    /// any server with a voter's certificate: that is how it learns of its group.
+    /// any server with a voter's certificate: that is how it learns its membership.
     ///
     /// # Errors
-    /// [`PeerError`].
+    /// Returns a [`PeerError`] if the sender is not a voter, the vote is not its own, or the
+    /// entries have a gap.
     pub async fn append_entries(&self, from: Sender, rpc: Append<M>) -> Result<Appended, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         refuse_gaps(&rpc)?;
@@ -137,40 +138,41 @@ impl<M: Machine> PeerHandle<M> {
         Ok(self.append_queue.append(&self.raft, rpc).await)
     }
 
-    /// Records that a connection from that server closed, as happens when a process dies. If it is
-    /// the leader and is not heard again, this server starts an election earlier.
+    /// Records that a connection from server `from` closed, as happens when a process dies. If that
+    /// server is the leader and sends nothing more, this server starts an election earlier.
     pub fn disconnected(&self, from: ServerId) {
         if self.raft.metrics().borrow().current_leader == Some(from) {
             self.election_events.leader_disconnected();
         }
     }
 
-    /// Takes a candidate's request for a vote. A server that has no log yet votes for nobody.
+    /// Handles a candidate's vote request. A server with an empty log grants no votes.
     ///
     /// # Errors
-    /// [`PeerError`].
+    /// Returns a [`PeerError`] if the sender is not a voter, the vote is not its own, or this
+    /// server's log is empty.
     pub async fn vote(&self, from: Sender, rpc: Ballot) -> Result<Voted, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         self.admit_candidate(from.id)?;
         Ok(self.raft.vote(rpc).await)
     }
 
-    /// Says whether this server would vote for a candidate whose log ends with `last`. Changes
+    /// Returns whether this server would vote for a candidate whose log ends with `last`. Changes
     /// nothing. May take a little longer than a lease.
     ///
     /// # Errors
-    /// [`PeerError`], as for a vote.
+    /// Returns a [`PeerError`] if the sender is not a voter or this server's log is empty.
     pub async fn pre_vote(&self, from: Sender, last: Option<LogId>) -> Result<PreVote, PeerError> {
         self.admit_sender(from)?;
         self.admit_candidate(from.id)?;
         Ok(self.pre_voter.answer(&self.raft, last).await)
     }
 
-    /// Takes a chunk of a leader's snapshot. Chunks come in order; one that does not fit starts the
-    /// transfer again.
+    /// Handles a chunk of a leader's Raft snapshot. Chunks must arrive in order; an unexpected
+    /// chunk restarts the transfer.
     ///
     /// # Errors
-    /// [`PeerError`].
+    /// Returns a [`PeerError`] if the sender is not a voter or the vote is not its own.
     pub async fn install_snapshot(&self, from: Sender, rpc: SnapshotChunk<M>) -> Result<Installed, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         Ok(self.receive(rpc).await)
@@ -179,7 +181,8 @@ impl<M: Machine> PeerHandle<M> {
     async fn receive(&self, chunk: SnapshotChunk<M>) -> Installed {
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(RaftError::Fatal)?;
         if chunk.vote < vote {
-            // The sender is no longer the leader. The higher vote in the response tells it so.
+            // The sender is no longer the leader. The higher vote in the response makes it step
+            // down.
             return Ok(openraft::raft::InstallSnapshotResponse { vote });
         }
         self.election_events.heard_leader();
@@ -193,11 +196,11 @@ impl<M: Machine> PeerHandle<M> {
         Ok(openraft::raft::InstallSnapshotResponse { vote })
     }
 
-    /// Takes commands that another server forwards, if this one leads, and answers when they are
-    /// applied. It never passes them on.
+    /// Handles a proposal forwarded by another server, and returns once it is applied. Only the
+    /// leader accepts it; it is never forwarded again.
     ///
     /// # Errors
-    /// [`PeerError::NotAMember`].
+    /// Returns [`PeerError::NotAMember`] if the sender is not a member.
     pub async fn forward(
         &self,
         from: ServerId,
@@ -216,21 +219,21 @@ impl<M: Machine> PeerHandle<M> {
         })
     }
 
-    /// Raft's `ReadIndex`: confirms with a quorum that this server leads, and returns the index
-    /// that a state must reach to contain everything acknowledged so far.
+    /// Handles Raft's `ReadIndex`: confirms leadership with a quorum, and returns the index that a
+    /// state must reach to contain everything acknowledged so far.
     ///
     /// # Errors
-    /// [`PeerError::NotAMember`].
+    /// Returns [`PeerError::NotAMember`] if the sender is not a member.
     pub async fn read_index(&self, from: ServerId) -> Result<Result<u64, ReadError>, PeerError> {
         self.admit_member(from)?;
         Ok(read_index(&self.raft).await.inspect(|index| self.expecting.note(from, *index)))
     }
 
-    /// Starts an election at the request of the leader, which is handing over. Has no effect if
-    /// this server is not a voter, or knows that another server leads.
+    /// Starts an election at the leader's request, during a leadership transfer. Has no effect if
+    /// this server is not a voter, or if the known leader is not the sender.
     ///
     /// # Errors
-    /// [`PeerError::NotAMember`].
+    /// Returns [`PeerError::NotAMember`] if the sender is not a member.
     pub async fn campaign(&self, from: ServerId) -> Result<(), PeerError> {
         self.admit_member(from)?;
         let leader = self.raft.metrics().borrow().current_leader;
@@ -242,28 +245,28 @@ impl<M: Machine> PeerHandle<M> {
         Ok(())
     }
 
-    /// What this server's clock shows, milliseconds since 1970.
+    /// Returns this server's uncorrected clock, in milliseconds since the Unix epoch.
     ///
     /// # Errors
-    /// [`PeerError::NotAMember`].
+    /// Returns [`PeerError::NotAMember`] if the sender is not a member.
     pub fn clock(&self, from: ServerId) -> Result<u64, PeerError> {
         self.admit_member(from)?;
         Ok(self.time.shown_ms())
     }
 
-    /// The last log index and the vote of this server, which it reports to its peers at startup. At
+    /// Returns this server's last log index and vote, which it reports to its peers at startup. At
     /// that time both equal what is on disk.
     ///
     /// # Errors
-    /// [`ReadError::Unavailable`] if consensus has stopped.
+    /// Returns [`ReadError::Unavailable`] if consensus has stopped.
     pub async fn promised(&self) -> Result<(Option<u64>, Vote), ReadError> {
         // This call returns once the core runs, and the metrics are available from then on.
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| ReadError::Unavailable)?;
         Ok((self.raft.metrics().borrow().last_log_index, vote))
     }
 
-    /// The last applied index, if `voter` is the only voter. That entry must then have been on the
-    /// voter's disk.
+    /// Returns the last applied index if `voter` is the only voter. That entry must then have been
+    /// on the voter's disk.
     #[must_use]
     pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
         let metrics = self.raft.metrics();
@@ -272,13 +275,14 @@ impl<M: Machine> PeerHandle<M> {
         now.last_applied.filter(|_| is_alone).map(|entry| entry.index)
     }
 
-    /// The group as this server's log has it: where each member is reached, and whether it votes.
+    /// Returns the members according to this server's log, with each one's address and voter
+    /// status.
     #[must_use]
     pub fn members(&self) -> BTreeMap<ServerId, Member> {
         status::group(&self.raft.metrics().borrow())
     }
 
-    /// Whether any other server votes, as far as this server's log knows.
+    /// Returns whether any other server is a voter according to this server's log.
     #[must_use]
     pub fn others_vote(&self) -> bool {
         let metrics = self.raft.metrics();
@@ -294,7 +298,7 @@ impl<M: Machine> PeerHandle<M> {
         self.admit_sender(from)
     }
 
-    /// A server that has no log yet votes for nobody.
+    /// Rejects every candidate while this server's log is empty.
     fn admit_candidate(&self, from: ServerId) -> Result<(), PeerError> {
         let has_log = self.raft.metrics().borrow().membership_config.nodes().next().is_some();
         if has_log { Ok(()) } else { Err(PeerError::NotAMember { from }) }
@@ -332,7 +336,7 @@ fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
     misplaced.map_or(Ok(()), |(_, entry)| Err(PeerError::Gap { index: entry.log_id.index }))
 }
 
-/// One quorum round: the index that a linearizable read must wait for.
+/// Confirms leadership with a quorum, and returns the index that a linearizable read must wait for.
 pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadError> {
     let alone = raft.metrics().borrow().last_applied.filter(|_| is_planted(Bug::ReadWithoutMajority) && leads(raft));
     if let Some(id) = alone {
@@ -343,13 +347,13 @@ pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadEr
         Err(RaftError::APIError(CheckIsLeaderError::ForwardToLeader(to))) => {
             Err(ReadError::NotLeader { leader: to.leader_id })
         }
-        // One missed heartbeat is enough for this.
+        // A single missed heartbeat causes this error.
         Err(RaftError::APIError(CheckIsLeaderError::QuorumNotEnough(_))) => Err(ReadError::TimedOut),
         Err(RaftError::Fatal(_)) => Err(ReadError::Unavailable),
     }
 }
 
-/// True if this server leads, as far as it knows.
+/// Returns whether this server considers itself the leader.
 pub(super) fn leads<M: Machine>(raft: &Raft<M>) -> bool {
     raft.metrics().borrow().state == ServerState::Leader
 }

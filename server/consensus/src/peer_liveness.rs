@@ -1,9 +1,9 @@
-//! Tracks when each peer last answered this server as its follower. openraft reports the peers'
+//! Tracks when each peer last responded to this server as its follower. openraft reports the peers'
 //! progress, but not whether they are still alive. Its time of the last quorum acknowledgement is
 //! updated only by its core loop, which stops when the disk hangs.
 //!
-//! Logs once when a peer is lost and once when it is back. openraft would log several times a
-//! second.
+//! Logs once when a peer becomes unreachable and once when it recovers. openraft would log several
+//! times a second.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -14,12 +14,13 @@ use tokio::time::Instant;
 
 use super::types::{Membership, ServerId};
 
-/// A peer that has not answered for this long is logged as lost. A restart takes less time.
+/// A peer that has not responded for this long is logged as unreachable. A restart takes less time.
 const LOST_AFTER: Duration = Duration::from_secs(5);
-/// The warning is repeated at this interval, with the current reason.
+/// The interval at which the unreachable-peer warning is repeated, with the current reason.
 const LOST_AGAIN: Duration = Duration::from_secs(3600);
 
-/// The last answer of each peer; cheap to clone. A leader hears of each several times a second.
+/// The time of each peer's last response. Cheap to clone. On a leader it is updated several times a
+/// second.
 #[derive(Clone, Debug)]
 pub(super) struct PeerLiveness {
     id: ServerId,
@@ -33,9 +34,9 @@ struct Contact {
     heard: Option<Instant>,
     /// When the first unanswered message since `heard` failed.
     missed: Option<Instant>,
-    /// When the peer was last logged as lost.
+    /// When the peer was last logged as unreachable.
     told: Option<Instant>,
-    /// Why the peer was not reached, if known.
+    /// The last error reaching the peer, if known.
     why: Option<String>,
 }
 
@@ -54,7 +55,7 @@ impl PeerLiveness {
         }
     }
 
-    /// Records that the peer did not answer. `why` is `None` for a plain timeout.
+    /// Records that the peer did not respond. `why` is `None` for a plain timeout.
     pub(super) fn missed(&self, to: ServerId, why: Option<&dyn Display>) {
         let mut peers = self.peers();
         let peer = peers.entry(to).or_default();
@@ -75,14 +76,14 @@ impl PeerLiveness {
         }
     }
 
-    /// That peer has answered, whether or not it follows this server.
+    /// Records that the peer responded, whether or not it follows this server.
     pub(super) fn reached(&self, peer: ServerId) {
         if let Some(peer) = self.peers().get_mut(&peer) {
             *peer = Contact { heard: peer.heard, ..Contact::default() };
         }
     }
 
-    /// The reason of the latest failure to reach that peer, unless it has answered since.
+    /// Returns the last error reaching the peer, unless it has responded since.
     pub(super) fn why(&self, peer: ServerId) -> Option<String> {
         self.peers().get(&peer)?.why.clone()
     }
@@ -91,8 +92,8 @@ impl PeerLiveness {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Time since that peer last answered; zero for this server itself. `None` if the peer has not
-    /// answered since this server started.
+    /// Returns the time since the peer last responded; zero for this server itself. Returns `None`
+    /// if the peer has not responded since this server started.
     pub(super) fn silence(&self, of: ServerId) -> Option<Duration> {
         if of == self.id {
             return Some(Duration::ZERO);
@@ -100,8 +101,8 @@ impl PeerLiveness {
         self.peers().get(&of)?.heard.as_ref().map(Instant::elapsed)
     }
 
-    /// Time since a majority of the voters last answered; in a joint configuration, the longer time
-    /// of the two sets. `None` if no majority has answered since this server started.
+    /// Returns the time since a quorum last responded; in a joint configuration, the longer time of
+    /// the two voter sets. Returns `None` if no quorum has responded since this server started.
     pub(super) fn majority_silence(&self, members: &Membership) -> Option<Duration> {
         let silence = |voters: &BTreeSet<ServerId>| {
             let mut silences: Vec<_> = voters.iter().filter_map(|voter| self.silence(*voter)).collect();
@@ -112,7 +113,7 @@ impl PeerLiveness {
         silences?.into_iter().max()
     }
 
-    /// How long ago this server started.
+    /// Returns the time since this server started.
     pub(super) fn age(&self) -> Duration {
         self.began.elapsed()
     }
@@ -123,7 +124,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn silence_grows_until_the_peer_answers_again() {
+    async fn silence_grows_until_peer_responds() {
         let liveness = PeerLiveness::new(1);
         assert_eq!((liveness.silence(1), liveness.silence(2)), (Some(Duration::ZERO), None));
         liveness.heard(2);
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_majority_is_as_silent_as_the_slowest_of_those_that_it_needs() {
+    async fn quorum_silence_is_that_of_slowest_required_voter() {
         let liveness = PeerLiveness::new(1);
         let silence =
             |voters: &[&[ServerId]]| liveness.majority_silence(&mk_members(voters)).map(|time| time.as_secs());
@@ -156,7 +157,7 @@ mod tests {
         assert_eq!(silence(&[&[1, 3], &[1, 4]]), None);
     }
 
-    /// Messages of the log lines that `work` writes.
+    /// Returns the log lines that `work` emits.
     fn logged(work: impl FnOnce()) -> Vec<String> {
         #[derive(Clone, Default)]
         struct Lines(Arc<Mutex<Vec<u8>>>);
@@ -178,12 +179,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     #[ignore = "e2e: slow"]
-    async fn a_peer_that_is_lost_is_told_of_once_with_the_reason_and_again_when_it_is_back() {
+    async fn unreachable_peer_and_its_recovery_are_logged_once() {
         let liveness = PeerLiveness::new(1);
         liveness.heard(2);
         let refused = "invalid peer certificate: Expired";
         let mut lines = Vec::new();
-        // Ten messages a second for half an hour, most of which only run out of time.
+        // Send 10 messages a second for 30 minutes. Most of them simply time out.
         for message in 0..18_000 {
             tokio::time::advance(Duration::from_millis(100)).await;
             let why: Option<&dyn Display> = if message % 10 == 0 { Some(&refused) } else { None };
@@ -196,7 +197,7 @@ mod tests {
             liveness.heard(2);
         });
         assert!(back.len() == 1 && back[0].contains("answers again"), "{back:?}");
-        // A restart is not worth a word.
+        // A brief outage, such as a restart, is not logged.
         let silent = logged(|| liveness.missed(2, None));
         assert!(silent.is_empty() && logged(|| liveness.heard(2)).is_empty());
     }

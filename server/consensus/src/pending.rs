@@ -1,7 +1,9 @@
-//! A command from its caller to its reply: it is queued, packed into a proposal, and answered.
+//! Tracks a command from its caller to its reply: it is queued, packed into a proposal, and
+//! completed.
 //!
-//! Replies come with the log: when an entry is applied, the callers of this server's proposals in
-//! it are answered. So a caller that has its reply can also read what it wrote, on any server.
+//! Replies come from the log: when an entry is applied, the callers of this server's proposals in
+//! it receive their replies. So a caller that has its reply can also read its own write, on
+//! whichever server it called.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -26,16 +28,18 @@ impl<M: Machine> Consensus<M> {
     /// arrives.
     ///
     /// # Errors
-    /// [`ProposeError`]; [`ProposeError::may_retry`] tells which errors are safe to retry.
+    /// Returns a [`ProposeError`] if the command is rejected or times out. See
+    /// [`ProposeError::may_retry`] for the errors that are safe to retry.
     pub async fn propose(&self, command: M::Command, within: Duration) -> Result<M::Reply, ProposeError> {
         self.propose_fenced(None, command, within).await
     }
 
-    /// The same with a fence, for work that only the leader of that term does: if the term is over
-    /// when the command is applied, it is not carried out.
+    /// Proposes a command that is applied only in the term `fence`, if one is given. Use it for
+    /// work that only the leader of that term may do.
     ///
     /// # Errors
-    /// [`ProposeError::Fenced`] and those of [`Consensus::propose`].
+    /// Returns [`ProposeError::Fenced`] if the term has ended, or any error of
+    /// [`Consensus::propose`].
     pub async fn propose_fenced(
         &self,
         fence: Option<u64>,
@@ -65,9 +69,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Whether the group has a leader, as far as this server knows. This server itself counts only
-    /// if a majority answered it in the last `within`: a partitioned leader still believes that it
-    /// leads, but sends no proposals.
+    /// Returns whether this server knows of a leader. It counts as the leader itself only if a
+    /// quorum responded in the last `within`: a partitioned leader stays in the leader state, but
+    /// sends no proposals.
     fn is_led(&self, within: Duration) -> bool {
         let status = self.status();
         let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
@@ -75,17 +79,17 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// The queue of commands for the proposer, until it is closed.
+/// The bounded queue of commands waiting for the proposer.
 pub(super) struct CommandQueue<M: Machine> {
-    /// Units of [`batcher::ROOM_BYTES`] that no waiting command holds.
+    /// The free capacity, in units of [`batcher::ROOM_UNIT_BYTES`].
     pub(super) room: Arc<Semaphore>,
-    /// Notified for each command that cannot wait: see [`Machine::can_wait`].
+    /// Notified for each command that must not be delayed: see [`Machine::can_wait`].
     pub(super) urgent: Arc<Notify>,
     sender: RwLock<Option<mpsc::Sender<Waiting<M>>>>,
 }
 
 impl<M: Machine> CommandQueue<M> {
-    /// Returns the queue and the proposer's end of it.
+    /// Creates the queue and the proposer's receiver.
     pub(super) fn new() -> (Self, mpsc::Receiver<Waiting<M>>) {
         let units = batcher::ROOM_BYTES / batcher::ROOM_UNIT_BYTES;
         let (sender, receiver) = mpsc::channel(units);
@@ -98,7 +102,7 @@ impl<M: Machine> CommandQueue<M> {
     fn push(&self, waiting: Waiting<M>) -> Result<(), ProposeError> {
         let sender = self.sender.read().unwrap_or_else(PoisonError::into_inner);
         let is_urgent = !waiting.command.can_wait();
-        // It has a place for each unit of room, so it is never full.
+        // The channel has a slot for each capacity unit, so it is never full.
         sender.as_ref().and_then(|sender| sender.try_send(waiting).ok()).ok_or(ProposeError::Unavailable)?;
         if is_urgent {
             self.urgent.notify_one();
@@ -106,16 +110,16 @@ impl<M: Machine> CommandQueue<M> {
         Ok(())
     }
 
-    /// Takes no more commands.
+    /// Closes the queue, so that further commands are rejected.
     pub(super) fn close(&self) {
         self.sender.write().unwrap_or_else(PoisonError::into_inner).take();
     }
 }
 
-/// A command that is in no proposal yet.
+/// A queued command that is not yet part of a proposal.
 pub(super) struct Waiting<M: Machine> {
     pub(super) command: Rendered<M>,
-    /// The only term it may be carried out in.
+    /// The only term in which the command may be applied.
     pub(super) fence: Option<u64>,
     pub(super) caller: Caller<M>,
 }
@@ -124,20 +128,20 @@ pub(super) struct Waiting<M: Machine> {
 pub(super) struct Caller<M: Machine> {
     pub(super) reply: oneshot::Sender<Result<M::Reply, ProposeError>>,
     cancellation: Arc<Cancellation>,
-    /// Its share of [`batcher::ROOM_BYTES`], until it is answered.
+    /// The command's share of [`batcher::ROOM_BYTES`], held until it completes.
     _room: OwnedSemaphorePermit,
 }
 
 impl<M: Machine> Caller<M> {
-    /// Releases the caller's room in the queue, then sends the answer.
+    /// Releases the caller's queue capacity, then sends the result.
     pub(super) fn answer(self, answer: Result<M::Reply, ProposeError>) {
         let Self { reply, _room, .. } = self;
         drop(_room);
-        // Whoever asked may have gone.
+        // The caller may have been cancelled.
         let _ = reply.send(answer);
     }
 
-    /// Marks the command as sent. Returns false if its caller gave up before.
+    /// Marks the command as sent. Returns false if its caller has already cancelled it.
     fn claim(&self) -> bool {
         !self.reply.is_closed() && self.cancellation.send()
     }
@@ -152,7 +156,8 @@ impl Cancellation {
     const SENT: u8 = 1;
     const CANCELLED: u8 = 2;
 
-    /// Cancels the command. Returns false if it was sent before: it may yet be carried out.
+    /// Cancels the command. Returns false if it was already sent, in which case it may still be
+    /// applied.
     fn cancel(&self) -> bool {
         self.swap(Self::QUEUED, Self::CANCELLED)
     }
@@ -167,7 +172,7 @@ impl Cancellation {
     }
 }
 
-/// This server's proposals without a reply.
+/// This server's proposals that have no reply yet.
 pub(super) struct PendingProposals<M: Machine> {
     server: ServerId,
     generation: u64,
@@ -187,22 +192,22 @@ struct Pending<M: Machine> {
     delivery: Delivery,
 }
 
-/// How far a proposal has been sent. Once another server may have it, it is only resent unchanged:
-/// with different commands under the same number, replies could go to the wrong callers.
+/// The delivery state of a proposal. Once another server may have it, it is only resent unchanged:
+/// with different commands under the same sequence number, replies could go to the wrong callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
-    /// This server only.
+    /// No other server has received the proposal.
     NotSent,
     /// Sent to a leader once. After a second send, a rejection proves nothing: the other copy may
     /// have been accepted.
     SentOnce,
-    /// It may be in a log.
+    /// The proposal may be in a log.
     Unknown,
 }
 
 impl<M: Machine> Pending<M> {
-    /// Prepares it for sending: leaves out commands whose callers gave up. Returns false if none is
-    /// left.
+    /// Prepares the proposal for sending by removing cancelled commands. Returns false if no caller
+    /// is still waiting.
     fn claim(&mut self) -> bool {
         if self.delivery != Delivery::NotSent {
             return self.callers.iter().any(|caller| !caller.reply.is_closed());
@@ -251,7 +256,7 @@ impl<M: Machine> Pending<M> {
 }
 
 impl<M: Machine> PendingProposals<M> {
-    /// For this start of a server.
+    /// Creates an empty set of proposals for the given generation of `server`.
     pub(super) fn new(server: ServerId, generation: u64) -> Self {
         let proposals = Proposals { next: 1, owed: BTreeMap::new() };
         Self { server, generation, proposals: Mutex::new(proposals) }
@@ -262,22 +267,22 @@ impl<M: Machine> PendingProposals<M> {
     }
 
     fn proposals(&self) -> MutexGuard<'_, Proposals<M>> {
-        // Nothing is awaited and nothing can panic while it is held.
+        // Nothing is awaited and nothing can panic while the lock is held.
         self.proposals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether one more proposal is within [`WINDOW`].
+    /// Returns whether another proposal fits within [`WINDOW`].
     pub(super) fn has_room(&self) -> bool {
         let proposals = self.proposals();
         proposals.owed.keys().next().is_none_or(|first_pending| proposals.next < first_pending + WINDOW)
     }
 
-    /// Whether no caller waits.
+    /// Returns whether no proposal is pending.
     pub(super) fn is_empty(&self) -> bool {
         self.proposals().owed.is_empty()
     }
 
-    /// Makes one proposal of commands with the same fence and returns its number.
+    /// Packs commands with the same fence into one proposal, and returns its sequence number.
     pub(super) fn pack(&self, fence: Option<u64>, waiting: Vec<Waiting<M>>) -> u64 {
         let mut commands = Vec::with_capacity(waiting.len());
         let mut callers = Vec::with_capacity(waiting.len());
@@ -295,8 +300,8 @@ impl<M: Machine> PendingProposals<M> {
         sequence
     }
 
-    /// Returns the proposal of this number for sending, with its fence; none if it has its reply or
-    /// no caller waits any more.
+    /// Returns the proposal to send, with its fence. Returns `None` if it has completed or no
+    /// caller is still waiting.
     pub(super) fn send(&self, sequence: u64) -> Option<(Option<u64>, Proposal<M>)> {
         let mut proposals = self.proposals();
         let owed = proposals.owed.get_mut(&sequence)?;
@@ -307,7 +312,7 @@ impl<M: Machine> PendingProposals<M> {
         None
     }
 
-    /// Notes that a proposal is sent to another server.
+    /// Records that a proposal is being sent to another server.
     pub(super) fn is_sent(&self, sequence: u64) {
         if let Some(owed) = self.proposals().owed.get_mut(&sequence) {
             let is_first = owed.delivery == Delivery::NotSent;
@@ -315,8 +320,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Notes that the proposal got into no log of this server. If no other server has it either,
-    /// its callers may cancel again.
+    /// Records that the proposal was not appended to this server's log. If no other server has it
+    /// either, its callers may cancel it again.
     pub(super) fn is_in_no_log(&self, sequence: u64) {
         let mut proposals = self.proposals();
         if let Some(owed) = proposals.owed.get_mut(&sequence).filter(|owed| owed.delivery == Delivery::NotSent) {
@@ -326,15 +331,15 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Notes that another server may have written the proposal to a log.
+    /// Records that another server may have written the proposal to a log.
     pub(super) fn may_be_in_a_log(&self, sequence: u64) {
         if let Some(owed) = self.proposals().owed.get_mut(&sequence) {
             owed.delivery = Delivery::Unknown;
         }
     }
 
-    /// Answers the callers of a proposal with an error, or with [`ProposeError::TimedOut`] if
-    /// another server may have it.
+    /// Fails a proposal with `error`, or with [`ProposeError::TimedOut`] if another server may have
+    /// it.
     pub(super) fn refuse(&self, sequence: u64, error: &ProposeError) {
         let owed = self.proposals().owed.remove(&sequence);
         if let Some(owed) = owed {
@@ -343,7 +348,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Tells all who wait that this server stops. What is under way may yet be carried out.
+    /// Fails all pending proposals because this server is stopping. Those already sent may still be
+    /// applied.
     pub(super) fn close(&self) {
         for (_, owed) in std::mem::take(&mut self.proposals().owed) {
             for caller in owed.callers {
@@ -353,12 +359,13 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Whether a proposal was made by this server since it started.
+    /// Returns whether a proposal was made by this server since it started.
     pub(super) fn is_own(&self, id: &ProposalId) -> bool {
         id.server == self.server && id.generation == self.generation
     }
 
-    /// Answers the callers of a proposal. Call it once readers can see what it wrote.
+    /// Delivers a proposal's outcome to its callers. Call it only once its writes are visible to
+    /// readers.
     pub(super) fn complete(&self, sequence: u64, outcome: &Outcome<M>) {
         let owed = self.proposals().owed.remove(&sequence);
         if let Some(owed) = owed {
@@ -366,8 +373,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Answers callers from the client sessions of an installed snapshot, which holds replies but
-    /// no entries.
+    /// Completes proposals from the client sessions of an installed snapshot, which holds replies
+    /// but no entries.
     pub(super) fn complete_from(&self, sessions: &ClientSessions<M>) {
         let Some(session) = sessions.servers.get(&self.server).filter(|session| session.generation == self.generation)
         else {

@@ -1,13 +1,14 @@
-//! Log positions that are handed out and shown again later, to detect a log that was rolled back.
+//! Log positions that are given to clients and presented again later, to detect a log that was
+//! rolled back.
 //!
-//! Term and index can't show that: an only voter that is started on an old copy of its data uses
-//! the same terms and indices a second time.
+//! Term and index are not enough: a sole voter that is started on an old copy of its data reuses
+//! the same terms and indices.
 
 use serde::{Deserialize, Serialize};
 
 use crate::types::ServerId;
 
-/// An entry that one run of one server has applied.
+/// The position of an applied log entry, tied to one process run of one server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPosition {
     server: ServerId,
@@ -16,11 +17,11 @@ pub struct LogPosition {
     pub index: u64,
 }
 
-/// This run of the server.
+/// The current run of this server, from process start to exit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
     server: ServerId,
-    /// The wall-clock time of the start. A counter on the disk would be rolled back too.
+    /// The wall-clock start time. A counter on disk would be rolled back too.
     id: u64,
     /// The last index of the log at the start, if this server was the only voter. With other
     /// voters, it may have applied entries that were not on its own disk yet.
@@ -36,7 +37,8 @@ impl Run {
         LogPosition { server: self.server, run: self.id, index }
     }
 
-    /// Checks whether an earlier run has applied an entry that was missing from the disk.
+    /// Checks whether an earlier run applied an entry that was missing from the disk when this run
+    /// started.
     pub(super) fn started_without(&self, seen: LogPosition) -> bool {
         seen.server == self.server && seen.run != self.id && self.sole_log_end.is_some_and(|end| seen.index > end)
     }
@@ -47,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_position_of_an_earlier_run_beyond_the_log_of_an_only_voter_is_missing() {
+    fn sole_voter_detects_entry_lost_since_earlier_run() {
         let earlier = Run { server: 1, id: 100, sole_log_end: Some(3) };
         let run = Run { id: 200, sole_log_end: Some(10), ..earlier };
         assert!(run.started_without(earlier.position(11)));

@@ -1,9 +1,9 @@
-//! Pre-vote (Raft thesis, 9.6): a voter raises its term only after a majority has said that it
-//! would vote for it. So a server that was cut off does not make the leader step down when it is
-//! back. docs/decisions/0021-a-voter-asks-before-it-stands.md has the reasons for each rule.
+//! Pre-vote (Raft thesis, 9.6): a voter increments its term only after a quorum has confirmed that
+//! it would vote for it. So a partitioned server does not force the leader to step down when it
+//! reconnects. docs/decisions/0021-a-voter-asks-before-it-stands.md has the reasons for each rule.
 //!
-//! An answer is no promise, and changes nothing in the server that gives it. Safety rests on the
-//! real vote alone. Terms are not compared: the real vote tells a candidate of a higher one.
+//! A response is not binding, and changes nothing in the responding server. Safety rests on the
+//! real vote alone. Terms are not compared: a candidate learns of a higher term from the real vote.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,21 +21,24 @@ use super::peer_liveness::PeerLiveness;
 use super::transport::{Transport, in_time};
 use super::types::{LogId, Membership, Raft, ServerId};
 
-/// The answer to "would you vote for me?".
+/// The response to a pre-vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PreVote {
-    /// The server would vote: it hears no leader, and the candidate's log is long enough.
+    /// The server would grant its vote: it has no active leader, and the candidate's log is up to
+    /// date.
     Granted,
-    /// The server would vote, and is a leader that no majority answers. The real vote makes it
-    /// step down.
+    /// The server would grant its vote, and is a leader that has lost its quorum. The real vote
+    /// makes it step down.
     GrantedByLeader,
-    /// It hears a leader, or is one that a majority answers. The candidate's log is long enough.
+    /// The server has an active leader, or is a leader with a quorum. The candidate's log is up to
+    /// date.
     LeaderHeard,
-    /// Its log is more up to date than the candidate's.
+    /// The server's log is more up to date than the candidate's.
     LogTooShort,
 }
 
-/// Answers other voters. It does not wait for openraft's core, which stops when the disk hangs.
+/// Responds to pre-vote requests. It does not wait for openraft's core, which stops when the disk
+/// hangs.
 #[derive(Clone)]
 pub(super) struct PreVoter {
     pub(super) election_events: ElectionEvents,
@@ -44,7 +47,7 @@ pub(super) struct PreVoter {
 }
 
 impl PreVoter {
-    /// Answers a candidate whose log ends with `last`. May take a little longer than a lease.
+    /// Responds to a candidate whose log ends with `last`. May take a little longer than a lease.
     pub(super) async fn answer<M: Machine>(&self, raft: &Raft<M>, last: Option<LogId>) -> PreVote {
         let hears_leader = self.hears_leader().await;
         if raft.data_metrics().borrow().last_log > last {
@@ -56,17 +59,17 @@ impl PreVoter {
         }
         match self.liveness.majority_silence(group.membership_config.membership()) {
             Some(silence) if silence <= self.timings.lost_after() => PreVote::LeaderHeard,
-            // The candidate has entries of a later leader, who would not step down.
+            // The candidate has entries from a later leader, which would not step down.
             _ if last.is_some_and(|last| last.leader_id.term > group.vote.leader_id.term) => PreVote::Granted,
             _ => PreVote::GrantedByLeader,
         }
     }
 
-    /// Waits until the present lease has ended, and returns whether a leader has renewed it. So
-    /// the lease of a dead leader delays a candidate only until it ends, and needs no second round.
+    /// Waits until the current lease has ended, and returns whether a leader has renewed it. So the
+    /// lease of a dead leader delays a candidate only until it ends, and needs no second round.
     async fn hears_leader(&self) -> bool {
         let heard = self.election_events.leader_heard_at();
-        // openraft's lease begins a little later: when its core takes the message.
+        // openraft's lease begins a little later, when its core processes the message.
         let ends = heard + self.timings.lease + self.timings.heartbeat / 4;
         if ends > Instant::now() {
             sleep_until(ends).await;
@@ -75,8 +78,8 @@ impl PreVoter {
     }
 }
 
-/// Asks all other voters at once. Returns true as soon as a majority would vote for this server,
-/// and false when all have answered or timed out.
+/// Sends a pre-vote request to all other voters concurrently. Returns true as soon as a quorum
+/// would vote for this server, and false once all have responded or timed out.
 pub(super) async fn would_win<M: Machine>(raft: &Raft<M>, transport: &Arc<dyn Transport<M>>, timings: Timings) -> bool {
     let group = raft.server_metrics().borrow().clone();
     let last = raft.data_metrics().borrow().last_log;
@@ -88,7 +91,7 @@ pub(super) async fn would_win<M: Machine>(raft: &Raft<M>, transport: &Arc<dyn Tr
         let (transport, answered, id, peer) = (transport.clone(), answered.clone(), *id, peer.clone());
         process::spawn(async move {
             if let Ok(answer) = in_time(within, transport.pre_vote(id, &peer, last, within)).await {
-                // The majority may have been reached without this answer.
+                // The quorum may have been reached without this response.
                 let _ = answered.try_send((id, answer));
             }
         });
@@ -105,9 +108,9 @@ pub(super) async fn would_win<M: Machine>(raft: &Raft<M>, transport: &Arc<dyn Tr
     true
 }
 
-/// Whether a majority would vote for the candidate; in a joint configuration, one of each set. If
-/// the leader itself would, those who still hear it count too: their leases end after it steps
-/// down.
+/// Returns whether a quorum would vote for the candidate; in a joint configuration, a quorum of
+/// each voter set. If the leader itself would, its followers count too: their leases end after it
+/// steps down.
 fn is_won(members: &Membership, answers: &BTreeMap<ServerId, PreVote>) -> bool {
     let leader_steps_down = answers.values().any(|answer| *answer == PreVote::GrantedByLeader);
     let would_vote = |voter: &&ServerId| match answers.get(voter) {

@@ -1,7 +1,7 @@
-//! The unit of client sessions (Raft dissertation, section 6.3): commands that one server took and
-//! proposes together, under a number.
+//! Proposals, the unit of client sessions (Raft dissertation, section 6.3): commands that one
+//! server accepted and proposes together under one sequence number.
 //!
-//! However often a server sends a proposal, the log carries it out once.
+//! A proposal is applied at most once, however often it is sent.
 
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -11,47 +11,46 @@ use super::error::ProposeError;
 use super::machine::Machine;
 use super::types::ServerId;
 
-/// Proposals of one server that may be without a reply at once. It bounds what the state remembers
-/// of each server.
+/// Maximum number of pending proposals per server. It bounds the replies that the state stores for
+/// each server.
 pub const WINDOW: u64 = 64;
 
 /// A globally unique id of a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalId {
-    /// The server that took the commands.
+    /// The server that accepted the commands.
     pub server: ServerId,
     /// How many times that server has started. Sequence numbers restart with each generation.
     pub generation: u64,
-    /// Counts the proposals of this start, from 1.
+    /// The proposal's sequence number within the generation, starting at 1.
     pub sequence: u64,
-    /// The lowest number without a reply: the state may forget the replies below it.
+    /// The lowest sequence number without a reply. The state may discard the replies below it.
     pub first_pending: u64,
 }
 
-/// Commands that one server took and proposes together. Cheap to clone.
+/// Commands that one server accepted and proposes together. Cheap to clone.
 pub struct Proposal<M: Machine> {
-    /// Its number.
+    /// The proposal's id.
     pub id: ProposalId,
     pub(super) commands: Arc<[M::Command]>,
-    /// What `commands` look like in an entry: their JSON, with commas between. Only `codec` makes
-    /// it.
+    /// The comma-separated JSON of `commands`, as it appears in an entry. Only `codec` creates it.
     pub(super) json: Arc<str>,
 }
 
 impl<M: Machine> Proposal<M> {
-    /// The commands, in the order in which they apply; never none.
+    /// Returns the commands in the order in which they are applied. Never empty.
     #[must_use]
     pub fn commands(&self) -> &[M::Command] {
         &self.commands
     }
 
-    /// Whether it fits into one entry.
+    /// Returns whether the proposal fits in one entry.
     pub(super) fn is_bounded(&self) -> bool {
         let alone = self.commands.len() == 1 && self.bytes() <= COMMAND_BYTES_MAX;
         alone || self.commands.len() <= ENTRY_COMMANDS_MAX && self.bytes() <= ENTRY_BYTES_TARGET
     }
 
-    /// Bytes that it adds to an entry, without its header.
+    /// Returns the number of bytes that the proposal adds to an entry, excluding its header.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.json.len()
@@ -71,28 +70,28 @@ impl<M: Machine> std::fmt::Debug for Proposal<M> {
     }
 }
 
-/// What a log entry stores of a proposal beside its commands.
+/// The metadata of a proposal, stored in a log entry along with its commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalHeader {
-    /// Its number.
+    /// The proposal's id.
     pub id: ProposalId,
-    /// The only term in which the commands may be carried out; none if any term will do.
+    /// The only term in which the commands may be applied, or `None` for any term.
     pub fence: Option<u64>,
 }
 
 /// The outcome of a proposal when its entry was applied; the same on every server.
 pub(super) enum Outcome<M: Machine> {
-    /// It was carried out, now or by an earlier entry.
+    /// The proposal was applied, by this entry or an earlier one.
     Done(Arc<[M::Reply]>),
-    /// Its term is over; nothing was carried out.
+    /// The proposal's term has ended; nothing was applied.
     Fenced,
-    /// Nothing was applied: the proposal was given up, or its server is not a member or has
+    /// Nothing was applied: the proposal was abandoned, or its server is not a member or has
     /// restarted.
     Dead,
 }
 
 impl<M: Machine> Outcome<M> {
-    /// The replies, or what those who wait are told instead.
+    /// Returns the replies, or the error to report to the callers.
     pub(super) fn replies(&self) -> Result<&[M::Reply], ProposeError> {
         match self {
             Self::Done(replies) => Ok(replies),
@@ -102,7 +101,7 @@ impl<M: Machine> Outcome<M> {
     }
 }
 
-/// The leader's answer to a proposal that it has carried out.
+/// The leader's response to a forwarded proposal that it has applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forwarded {
     /// An index at which the proposal is certain to be applied. The replies are not included: the

@@ -1,16 +1,16 @@
-//! The task through which all commands of this server go: as leader it writes entries, as follower
-//! it forwards proposals to the leader.
+//! The task that handles all of this server's commands. On the leader it writes entries; on a
+//! follower it forwards proposals to the leader.
 //!
 //! ```text
-//! local queue ──┐                      ┌── leads:   proposals ──> one entry ──> openraft
-//!               ├── what waits, by role┤
-//! other servers ┘ (only if it leads)   ├── follows: one proposal ──> the leader, a few at a time
-//!                                      └── nobody leads: everything waits here, and can be given up
+//! local queue ──┐                   ┌── leader:    proposals ──> one entry ──> openraft
+//!               ├── queued, by role ┤
+//! other servers ┘ (leader only)     ├── follower:  one proposal ──> the leader, a few at a time
+//!                                   └── no leader: commands stay queued, and can be cancelled
 //! ```
 //!
-//! Commands of many callers wait a moment for each other: [`batch_delay`]. A proposal is sent until
-//! it has its reply (see [`super::pending`]) or no caller waits for it. The log carries it out
-//! once.
+//! Commands from concurrent callers are briefly delayed to form batches: see [`batch_delay`]. A
+//! proposal is resent until it has its reply (see [`super::pending`]) or no caller is waiting for
+//! it. It is applied at most once.
 
 mod batch_delay;
 mod forwarding;
@@ -46,8 +46,8 @@ use role::KnownLeader;
 /// Maximum entries in flight. Meanwhile the commands for the next entry are collected.
 const ENTRIES_IN_FLIGHT: usize = 1;
 
-/// Proposals under way to the leader at once: enough that one is always there when the leader
-/// begins an entry.
+/// Maximum forwarded proposals in flight. Enough that one has always arrived when the leader starts
+/// an entry.
 const PROPOSALS_IN_FLIGHT: usize = 4;
 
 /// Capacity of the queue of proposals from other servers. Each server has only a few in flight.
@@ -59,7 +59,7 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 /// How often abandoned commands are dropped while there is no leader.
 const TIDY_PAUSE: Duration = Duration::from_secs(1);
 
-/// A proposal that came from another server.
+/// A proposal forwarded by another server.
 pub(super) struct Arrived<M: Machine> {
     pub(super) proposal: Proposal<M>,
     pub(super) done: oneshot::Sender<Result<Forwarded, ForwardError>>,
@@ -68,7 +68,7 @@ pub(super) struct Arrived<M: Machine> {
 /// The proposals of one entry, each with its fence.
 type Proposals<M> = Vec<(Option<u64>, Proposal<M>)>;
 
-/// What the task needs.
+/// The dependencies and input queues of the proposer task.
 pub(super) struct Proposer<M: Machine> {
     pub(super) raft: Raft<M>,
     pub(super) shared: Arc<Shared<M>>,
@@ -77,30 +77,31 @@ pub(super) struct Proposer<M: Machine> {
     pub(super) expecting: Expecting,
     pub(super) time: Arc<Timekeeper<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
-    /// Set while this server hears no leader. Commands then wait here, and can be given up.
+    /// Set while this server has no contact with a leader. Commands then stay queued, and can be
+    /// cancelled.
     pub(super) leader_lost: watch::Receiver<bool>,
-    /// Set during a leadership handover. No new entry is started then. The leader's background
-    /// tasks keep running, because one of them may be doing the handover.
+    /// Set during a leadership transfer. No new entry is started then. The leader's background
+    /// tasks keep running, because one of them may be performing the transfer.
     pub(super) handing_over: watch::Receiver<bool>,
     pub(super) local: mpsc::Receiver<Waiting<M>>,
-    /// Notified when `local` gets a command that cannot wait.
+    /// Notified when `local` gets a command that must not be delayed.
     pub(super) urgent: Arc<Notify>,
     pub(super) arrived: mpsc::Receiver<Arrived<M>>,
-    /// Cancelled when this server stops. Queued commands are still answered if there is a leader.
+    /// Cancelled when this server stops. Queued commands are still completed if there is a leader.
     pub(super) closing: CancellationToken,
 }
 
-/// The task's own state.
+/// The mutable state of the proposer task.
 struct Running<M: Machine> {
     parts: Proposer<M>,
     group: watch::Receiver<ServerMetrics>,
     applied: watch::Receiver<Option<LogId>>,
     role: KnownLeader,
-    /// Taken from the queue, and in no proposal yet.
+    /// Local commands that have been dequeued but are not yet in a proposal.
     queued: VecDeque<Waiting<M>>,
-    /// Taken from the other queue, and in no entry yet.
+    /// Forwarded proposals that have been dequeued but are not yet in an entry.
     held: VecDeque<Arrived<M>>,
-    /// Own proposals to send again.
+    /// The sequence numbers of local proposals to resend.
     again: BTreeSet<u64>,
     entries: VecDeque<Writing<M>>,
     forwarding: usize,
@@ -113,7 +114,7 @@ struct Running<M: Machine> {
     own_first: bool,
 }
 
-/// What the task woke up for.
+/// An event that wakes the proposer task.
 enum Event<M: Machine> {
     ForwardEnded(u64, ForwardOutcome),
     EntryEnded(EntryEnd),
@@ -124,7 +125,7 @@ enum Event<M: Machine> {
 }
 
 impl<M: Machine> Proposer<M> {
-    /// Runs until the queue is closed and everything in it is answered, or openraft is gone.
+    /// Runs until the queue is closed and drained, or openraft stops.
     pub(super) async fn run(self) {
         let pending = self.pending.clone();
         let (forwards_ended, forward_ends) = mpsc::channel(PROPOSALS_IN_FLIGHT);
@@ -186,7 +187,8 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Puts what waits into one entry and hands it to openraft. False if nothing waits.
+    /// Combines queued commands and proposals into one entry, and submits it to openraft. Returns
+    /// false if nothing is queued.
     async fn write_entry(&mut self, term: u64) -> bool {
         let (mut proposals, mut waiters, mut size) = (Vec::new(), Vec::new(), EntrySize::default());
         // Alternate between own and forwarded proposals, so that neither kind starves under load.
@@ -208,7 +210,7 @@ impl<M: Machine> Running<M> {
             Ok(answer) => {
                 self.entries.push_back(Writing { answer, appended, waiters, until, turn: CoreTurn::default() })
             }
-            // The core is gone; this task ends with the next turn.
+            // openraft's core has stopped; this task ends on its next iteration.
             Err(_) => self.answer_waiters(waiters, &EntryEnd::Unknown),
         }
         true
@@ -240,7 +242,7 @@ impl<M: Machine> Running<M> {
         while let Some(arrived) = self.held.pop_front().or_else(|| self.parts.arrived.try_recv().ok()) {
             let Arrived { proposal, done } = arrived;
             if done.is_closed() {
-                // Its sender waits no longer, and sends it again if it must.
+                // The sender has stopped waiting, and will resend the proposal if necessary.
                 continue;
             }
             if !size.add(1, proposal.commands().len(), proposal.bytes()) {
@@ -254,8 +256,8 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Takes waiting commands with the same fence, as many as fit. Refuses those with a fence of
-    /// another term than `term`.
+    /// Dequeues as many commands with the same fence as fit. Rejects commands fenced to a term
+    /// other than `term`.
     fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<Waiting<M>>)> {
         let mut taken: Option<(Option<u64>, Vec<Waiting<M>>)> = None;
         while let Some(waiting) = self.next_waiting() {
@@ -274,7 +276,7 @@ impl<M: Machine> Running<M> {
         taken
     }
 
-    /// Whether there is a place for one more entry or proposal of this server's own.
+    /// Returns whether another entry or proposal may be sent now.
     fn may_send(&self) -> bool {
         let place = match self.role {
             KnownLeader::Leads(_) => self.entries.len() < ENTRIES_IN_FLIGHT,
@@ -284,12 +286,12 @@ impl<M: Machine> Running<M> {
         place && self.paused_until.is_none()
     }
 
-    /// Commands that were taken from the queues, and are in no entry or proposal yet.
+    /// Returns the number of dequeued commands that are not yet in an entry or proposal.
     fn waiting(&self) -> usize {
         self.queued.len() + self.held.iter().map(|arrived| arrived.proposal.commands().len()).sum::<usize>()
     }
 
-    /// Whether to wait for more commands before sending. Retries are never delayed.
+    /// Returns whether to wait for more commands before sending. Retries are never delayed.
     fn waits_for_more(&mut self) -> bool {
         self.take_queued();
         let goes_on = self.again.is_empty() && !self.parts.closing.is_cancelled();
@@ -300,7 +302,7 @@ impl<M: Machine> Running<M> {
         self.delay.is_some()
     }
 
-    /// Takes this server's commands from their queue, and if it leads the proposals of others.
+    /// Dequeues the local commands and, on the leader, the forwarded proposals.
     fn take_queued(&mut self) {
         self.queued.extend(std::iter::from_fn(|| self.parts.local.try_recv().ok()));
         if matches!(self.role, KnownLeader::Leads(_)) {
@@ -315,7 +317,7 @@ impl<M: Machine> Running<M> {
         let leads = matches!(self.role, KnownLeader::Leads(_));
         let may_take = self.held.len() < ARRIVED_MAX && (may_send || !leads);
         let alarm = self.paused_until.or(self.delay.map(|delay| delay.until));
-        // In a burst, commands that can wait do not even wake this thread.
+        // During a burst, commands that may be delayed do not even wake this task.
         let in_burst = self.delay.is_some_and(|delay| delay.is_burst);
         let (pause, paused) = (alarm.unwrap_or_else(Instant::now), alarm.is_some());
         // If commands are still queued, the window was full a moment ago. It may be free by now, so
@@ -348,7 +350,7 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Takes the next command that anybody still waits for.
+    /// Dequeues the next command whose caller is still waiting.
     fn next_waiting(&mut self) -> Option<Waiting<M>> {
         loop {
             let waiting = self.queued.pop_front().or_else(|| self.parts.local.try_recv().ok())?;

@@ -1,6 +1,6 @@
 //! Linearizable reads on any server, using Raft's `ReadIndex`. All waiting reads share one round.
 //!
-//! A round gets the read index from the leader, which confirms its leadership with a majority. It
+//! A round gets the read index from the leader, which confirms its leadership with a quorum. It
 //! then waits until the local state has reached that index. A read that arrives during a round
 //! waits for the next one, because the current index may be too old for it.
 
@@ -18,20 +18,20 @@ use super::types::{LogId, Peer, Raft, ServerId};
 /// Capacity of the queue of reads. Further reads wait for a free slot.
 pub(super) const READS_MAX: usize = 4096;
 
-/// How long the leader may take to confirm before it is asked again.
+/// Timeout for the leader to return a read index, after which the request is retried.
 const ROUND_WITHIN: Duration = Duration::from_secs(1);
 
-/// How long this server may take to catch up before the leader is asked again.
+/// Timeout for this server to reach the read index, after which a new one is requested.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// Pause after a failed round, as caused by a missed heartbeat or an election. Doubles with each
+/// Backoff after a failed round, as caused by a missed heartbeat or an election. Doubles with each
 /// further failure.
 const ROUND_PAUSE: Duration = Duration::from_millis(20);
 
-/// The longest such pause. Frequent attempts are useless while there is no majority.
+/// Maximum backoff between rounds. Frequent attempts are useless while there is no quorum.
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(160);
 
-/// The task that runs the rounds.
+/// The task that serves linearizable reads in `ReadIndex` rounds.
 pub(super) struct Reads<M: Machine> {
     pub(super) raft: Raft<M>,
     pub(super) transport: Arc<dyn Transport<M>>,
@@ -56,7 +56,7 @@ impl<M: Machine> Reads<M> {
                 }
                 match self.round().await {
                     Ok(()) => waiting.drain(..).for_each(|reader: oneshot::Sender<()>| {
-                        // It may have given up.
+                        // The reader may have timed out.
                         let _ = reader.send(());
                     }),
                     Err(ReadError::Unavailable) => return,
@@ -90,7 +90,7 @@ impl<M: Machine> Reads<M> {
         }
     }
 
-    /// Gets the read index from the leader, which confirms its leadership with a majority first.
+    /// Gets the read index from the leader, which confirms its leadership with a quorum first.
     async fn confirmed(&self) -> Result<u64, ReadError> {
         let Some((leader, peer)) = self.other_leader()? else {
             let round = tokio::time::timeout(ROUND_WITHIN, peer::read_index(&self.raft)).await;
@@ -103,7 +103,7 @@ impl<M: Machine> Reads<M> {
         }
     }
 
-    /// Who leads, if it is not this server.
+    /// Returns the leader, or `None` if this server is the leader.
     fn other_leader(&self) -> Result<Option<(ServerId, Peer)>, ReadError> {
         let group = self.raft.server_metrics();
         let group = group.borrow();

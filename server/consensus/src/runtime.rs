@@ -9,7 +9,7 @@ use rand_core::{Error, RngCore, impls};
 
 use muster_storage::process;
 
-/// The runtime that openraft is given.
+/// The async runtime used by openraft.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Runtime;
 

@@ -11,7 +11,7 @@ use openraft::raft::InstallSnapshotRequest;
 use super::machine::Machine;
 use super::types::{TypeConfig, Vote};
 
-/// What has come of a snapshot so far.
+/// Reassembles a Raft snapshot from its chunks.
 #[derive(Default)]
 pub(super) struct SnapshotReceiver {
     current: Option<PartialSnapshot>,
@@ -49,7 +49,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// The error that makes openraft's sender restart at offset 0.
+/// Returns the error that makes openraft's sender restart at offset 0.
 fn mismatch(id: &str, offset: u64) -> InstallSnapshotError {
     let segment = |offset| SnapshotSegmentId { id: id.to_owned(), offset };
     InstallSnapshotError::SnapshotMismatch(SnapshotMismatch { expect: segment(0), got: segment(offset) })
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn chunks_in_order_make_the_whole() {
+    fn ordered_chunks_are_reassembled() {
         let mut snapshot_receiver = SnapshotReceiver::default();
         assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"one", false)), Ok(None));
         assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 3, b"two", false)), Ok(None));
@@ -82,14 +82,14 @@ mod tests {
     }
 
     #[test]
-    fn a_transfer_that_begins_again_keeps_nothing_of_the_first() {
+    fn restarted_transfer_discards_earlier_chunks() {
         let mut snapshot_receiver = SnapshotReceiver::default();
         assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"a long first chunk", false)), Ok(None));
         assert_eq!(snapshot_receiver.take_in(chunk(1, "a", 0, b"short", true)), Ok(Some(b"short".to_vec())));
     }
 
     #[test]
-    fn a_gap_a_repeat_another_leader_and_another_snapshot_make_the_sender_begin_again() {
+    fn unexpected_chunk_restarts_transfer() {
         for wrong in [
             chunk(1, "a", 4, b"x", true),
             chunk(1, "a", 2, b"x", true),

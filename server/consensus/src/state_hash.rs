@@ -1,11 +1,11 @@
-//! Hashes by which servers compare their replicated states, one for each window of the log: servers
+//! Hashes that servers compare to detect diverged states, one for each window of the log. Servers
 //! with the same log must have the same hashes.
 //!
 //! A window is hashed when it ends. The hash covers the replies to its commands, the records they
 //! changed, and one further part of the state; see [`Machine::hash_changed`] and
 //! [`Machine::hash_part`]. Windows are counted in entries, so they are the same on every server. A
 //! server that starts from a snapshot in the middle of a window has no hash for that window. Hashes
-//! are never stored. Different revisions of the program compute the same hashes.
+//! are never stored. Different revisions of Muster compute the same hashes.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -14,22 +14,22 @@ use sha2::{Digest as _, Sha256};
 
 use super::machine::Machine;
 
-/// Entries of a window. Servers compare their states after each.
+/// The number of log entries per hash window. Servers compare their states after each window.
 pub(super) const WINDOW_ENTRIES: u64 = 256;
 
-/// Hashes that are kept, so that a server can still be compared with a slow majority.
+/// The number of hashes to keep, so that a server can still be compared with a lagging quorum.
 const KEPT: usize = 8;
 
-/// The hash of one window.
+/// The state hash of one window of log entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// Index of its last entry.
+    /// The index of the window's last entry.
     pub index: u64,
-    /// SHA-256.
+    /// The SHA-256 digest.
     pub digest: [u8; 32],
 }
 
-/// The hashes that this server has made since it started.
+/// The state hashes that this server has computed since it started.
 #[derive(Clone)]
 pub(super) struct StateHashes<M: Machine> {
     /// `None` until a window begins, if the server started in the middle of one.
@@ -37,11 +37,11 @@ pub(super) struct StateHashes<M: Machine> {
     closed: VecDeque<Checkpoint>,
 }
 
-/// The window that has not ended yet.
+/// The hash input collected for the current window.
 #[derive(Clone)]
 struct Window<M: Machine> {
     replies: Sha256,
-    /// A record that many commands change is hashed once.
+    /// The changed records. A set, so that a record changed by many commands is hashed once.
     changed: BTreeSet<M::Change>,
 }
 
@@ -59,18 +59,18 @@ impl<M: Machine> Window<M> {
 }
 
 impl<M: Machine> StateHashes<M> {
-    /// For a state that holds the log up to this entry.
+    /// Creates the hasher for a state that has applied the log up to `index`.
     pub(super) fn after(index: Option<u64>) -> Self {
         let is_at_an_end = index.is_none_or(|index| index % WINDOW_ENTRIES == 0);
         Self { open: is_at_an_end.then(Window::new), closed: VecDeque::new() }
     }
 
-    /// The newest hashes, oldest first.
+    /// Returns the most recent hashes, oldest first.
     pub(super) fn closed(&self) -> Vec<Checkpoint> {
         self.closed.iter().copied().collect()
     }
 
-    /// Notes the reply to a command.
+    /// Adds a command's reply to the current window.
     pub(super) fn answered(&mut self, reply: &impl Serialize) {
         let Some(window) = &mut self.open else { return };
         // Replies are stored for retries, so they serialise. A failure would add the same empty
@@ -79,7 +79,8 @@ impl<M: Machine> StateHashes<M> {
         window.replies.update([0]);
     }
 
-    /// Notes an applied entry and what it changed. Returns whether that made a new hash.
+    /// Adds an applied entry and its changes to the current window. Returns whether that completed
+    /// a hash.
     pub(super) fn applied(&mut self, index: u64, term: u64, machine: &M, changes: &[M::Change]) -> bool {
         if let Some(window) = &mut self.open {
             window.replies.update(index.to_be_bytes());
@@ -105,8 +106,8 @@ mod tests {
     use super::*;
     use crate::machine::test_machine::{TestMachine, Write};
 
-    /// Windows of a server that applies these entries, and whose state is tampered with before one
-    /// of them.
+    /// Returns the checkpoints of a server that applies `entries`, with its state corrupted before
+    /// the entry `tampered_before`.
     fn windows(entries: std::ops::RangeInclusive<u64>, tampered_before: Option<u64>) -> Vec<Checkpoint> {
         let (mut machine, mut hashes) = (TestMachine::default(), StateHashes::after(entries.start().checked_sub(1)));
         for index in entries {
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_history_makes_the_same_windows_and_another_does_not() {
+    fn hashes_match_until_state_is_corrupted() {
         let same = windows(1..=1000, None);
         assert_eq!(same.iter().map(|window| window.index).collect::<Vec<_>>(), [256, 512, 768]);
         assert_eq!(windows(1..=1000, None), same);
@@ -132,16 +133,16 @@ mod tests {
     }
 
     #[test]
-    fn servers_of_all_revisions_hash_a_window_alike() {
+    fn window_hash_is_stable_across_revisions() {
         let second = windows(1..=512, None)[1];
         assert_eq!(hex::encode(second.digest), "f7c23f9691ea56c1d32af52fdb2acd4697cd19ad65c39e769dee1b51f37cd046");
     }
 
     #[test]
-    fn a_window_that_was_not_seen_from_its_beginning_is_not_told_and_the_next_one_is() {
+    fn partially_applied_window_has_no_hash() {
         let whole = windows(1..=1024, None);
         let part = |from| {
-            // The state of a snapshot, and the entries after it.
+            // Simulate starting from a snapshot at `from`: hash only the entries after it.
             let (mut machine, mut hashes) = (TestMachine::default(), StateHashes::after(Some(from)));
             for index in 1..=1024 {
                 let applied = machine.apply(index, Stamp { now_ms: index }, Write::new(format!("note {index}")));
@@ -157,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn few_windows_are_remembered() {
+    fn only_recent_hashes_are_kept() {
         let windows = windows(1..=20 * WINDOW_ENTRIES, None);
         assert_eq!((windows.len(), windows[KEPT - 1].index), (KEPT, 20 * WINDOW_ENTRIES));
     }

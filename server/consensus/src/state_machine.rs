@@ -1,8 +1,8 @@
-//! openraft's state machine: applies committed entries to the state in memory, and answers those
-//! who wait for them. The fleet's [`State`] is made a [`Machine`] here.
+//! openraft's state machine: applies committed entries to the in-memory state, and replies to the
+//! waiting callers. Also implements [`Machine`] for the fleet's [`State`].
 //!
-//! State is not durable by itself: at start it is rebuilt from the newest whole snapshot and the
-//! log after it.
+//! The state is not durable by itself. At startup it is rebuilt from the newest intact snapshot and
+//! the log after it.
 
 mod snapshot;
 
@@ -45,23 +45,23 @@ thread_local! {
 pub struct Shared<M: Machine> {
     current: RwLock<Current<M>>,
     watchers: Watchers<M>,
-    /// The last entry that can be read.
+    /// The last applied entry whose effects are readable.
     applied: watch::Sender<Option<LogId>>,
     /// Hashes of the latest windows that this server applied completely.
     checkpoints: watch::Sender<Arc<[Checkpoint]>>,
     pending: OnceLock<Arc<PendingProposals<M>>>,
 }
 
-/// The state at one point of the log.
+/// The replicated state at one position of the log.
 #[derive(Clone)]
 pub struct Current<M: Machine> {
-    /// The state itself.
+    /// The state machine.
     pub machine: M,
-    /// The last entry in it.
+    /// The last applied entry.
     pub last_applied: Option<LogId>,
-    /// The membership as of that entry.
+    /// The membership as of the last applied entry.
     pub membership: StoredMembership,
-    /// Former members, as of that entry. Their ids are never reused.
+    /// Former members as of the last applied entry. Their ids are never reused.
     left: BTreeSet<ServerId>,
     sessions: ClientSessions<M>,
     hashes: StateHashes<M>,
@@ -78,7 +78,7 @@ impl<M: Machine> Current<M> {
         self.membership.membership().get_node(&server).is_some()
     }
 
-    /// Whether that server is a member as of the last entry, or was one before.
+    /// Returns whether `server` is a current or former member, as of the last applied entry.
     pub fn knows(&self, server: ServerId) -> bool {
         self.is_member(server) || self.left.contains(&server)
     }
@@ -110,7 +110,7 @@ impl<M: Machine> Shared<M> {
         result
     }
 
-    /// Watches changes that concern the caller from now on.
+    /// Subscribes to future changes for which `concerns` returns true.
     pub(super) fn watch(&self, concerns: impl Fn(&M::Change) -> bool + Send + 'static) -> Changes<M> {
         self.watchers.add(concerns)
     }
@@ -126,7 +126,7 @@ impl<M: Machine> Shared<M> {
         self.checkpoints.subscribe()
     }
 
-    /// The highest generation of `server` that the state knows.
+    /// Returns the highest generation of `server` recorded in the state.
     pub(super) fn known_generation(&self, server: ServerId) -> u64 {
         self.read().sessions.servers.get(&server).map_or(0, |session| session.generation)
     }
@@ -157,7 +157,7 @@ impl<M: Machine> Shared<M> {
             }
         }
         if let Err(why) = current.machine.check_version() {
-            // Stop before notifying anybody: later entries may be unknown to this program.
+            // Exit before notifying anyone: this binary may be unable to apply later entries.
             end(&why);
         }
         current.last_applied = Some(entry.log_id);
@@ -169,7 +169,7 @@ impl<M: Machine> Shared<M> {
         if let Some(closed) = closed {
             self.checkpoints.send_replace(closed.into());
         }
-        // Answer the callers first, then notify watchers.
+        // Reply to the callers first, then notify watchers.
         if let Some(pending) = self.pending.get() {
             for (sequence, outcome) in &done.own {
                 pending.complete(*sequence, outcome);
@@ -246,7 +246,8 @@ impl<M: Machine> StateMachine<M> {
     /// `log_progress` shows that they are on disk.
     ///
     /// # Errors
-    /// [`OpenError`] if the log begins after the best snapshot, or if this program cannot read it.
+    /// Returns an [`OpenError`] if the log begins after the newest intact snapshot, or if this
+    /// binary cannot read that snapshot.
     pub(super) fn open(
         snapshots: Snapshots,
         purged: Option<LogId>,
@@ -264,7 +265,7 @@ impl<M: Machine> StateMachine<M> {
         Ok(Self { shared, snapshots, saved, log_progress })
     }
 
-    /// The state, for readers.
+    /// Returns the state that is shared with readers.
     #[must_use]
     pub fn shared(&self) -> Arc<Shared<M>> {
         self.shared.clone()
@@ -295,7 +296,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<M> {
-        // A copy, so that entries can be applied while it is rendered and written.
+        // Copy the state, so that entries can be applied while the snapshot is encoded and written.
         let current = Arc::new(self.shared.read().clone());
         SnapshotBuilder { current, snapshots: self.snapshots.clone(), saved: self.saved.clone() }
     }
@@ -310,8 +311,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
         let state = snapshot.into_inner();
-        // Read it before it is saved: a snapshot this program cannot read must not become the
-        // newest.
+        // Decode before saving: a snapshot that this binary cannot read must not become the newest.
         let current = restore(meta, &state).map_err(|error| unsaved(meta, &error))?;
         if !is_planted(Bug::InstalledNotSaved) {
             save(self.snapshots.clone(), meta, state).await;
@@ -346,7 +346,7 @@ impl Machine for State {
         version::needed(&envelope.command)
     }
 
-    // Thousands of agents come and go together, when a server or a switch fails.
+    // Thousands of agents connect and disconnect at once when a server or a switch fails.
     fn can_wait(envelope: &CommandEnvelope) -> bool {
         matches!(
             envelope.command,
@@ -382,7 +382,7 @@ impl Machine for State {
     }
 }
 
-/// The entry's time, unless a bug is planted.
+/// Returns `stamp` unchanged, unless a simulation has injected a determinism bug.
 fn planted_time(stamp: Stamp) -> Stamp {
     if is_planted(Bug::ClockInApply) {
         return Stamp { now_ms: SystemClock.now_ms() };

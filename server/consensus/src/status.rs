@@ -1,4 +1,4 @@
-//! How consensus is doing: a value for metrics, health and the fleet page.
+//! The Raft status of a server, used for metrics, health checks and the fleet page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -10,98 +10,98 @@ use openraft::{RaftMetrics, ServerState};
 use super::peer_liveness::PeerLiveness;
 use super::types::{Peer, ServerId};
 
-/// What this server is in its group.
+/// The Raft role of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Receives the log, does not vote.
+    /// Receives the log but does not vote.
     Learner,
-    /// Votes and follows.
+    /// A voter that follows the leader.
     Follower,
-    /// Hears no leader, and asks for votes or whether it would get them.
+    /// Has no contact with a leader, and is running a pre-vote or an election.
     Candidate,
-    /// Leads.
+    /// The leader of the group.
     Leader,
-    /// Has stopped.
+    /// Raft has stopped on this server.
     Stopped,
 }
 
-/// The status of this server's consensus at one moment.
+/// The Raft status of this server at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
-    /// This server.
+    /// This server's id.
     pub id: ServerId,
-    /// Whether the server leads, follows, stands for election or only learns.
+    /// This server's Raft role.
     pub role: Role,
-    /// Its term.
+    /// The current Raft term.
     pub term: u64,
-    /// Who leads, as far as it knows.
+    /// The current leader, if known.
     pub leader: Option<ServerId>,
-    /// Index of the last entry in its log.
+    /// The index of the last entry in the local log.
     pub last_log_index: Option<u64>,
-    /// Index of the last entry in its state.
+    /// The index of the last entry applied to the local state.
     pub applied_index: Option<u64>,
-    /// Index of the last entry in its newest snapshot.
+    /// The index of the last entry in the newest Raft snapshot.
     pub snapshot_index: Option<u64>,
-    /// Index of the last entry that was purged from its log.
+    /// The index of the last entry purged from the local log.
     pub purged_index: Option<u64>,
-    /// Milliseconds since a majority of the voters answered this leader; since this server started,
-    /// if none has yet. `None` on a server that does not lead.
+    /// Milliseconds since a quorum last responded to this leader, or since this server started if
+    /// none has yet. `None` if this server is not the leader.
     pub quorum_ack_age_ms: Option<u64>,
-    /// Members of the group, and whether they vote.
+    /// The members of the group, by server id.
     pub members: BTreeMap<ServerId, Member>,
-    /// The group is in a joint configuration: every decision needs a majority of both the old and
-    /// the new voters.
+    /// Whether the group is in a joint configuration, in which every decision needs a majority of
+    /// both the old and the new voters.
     pub joint: bool,
-    /// Fsyncs of the log so far.
+    /// The number of log fsyncs so far.
     pub log_syncs: u64,
-    /// Bytes of entries in the log.
+    /// The total size of the entries in the log, in bytes.
     pub log_bytes: u64,
 }
 
-/// Whether a set of voters has a quorum, as the leader sees it.
+/// The number of responsive voters compared with the quorum size, as seen by the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Margin {
-    /// Voters that answered lately.
+    /// The number of voters that responded recently.
     pub answering: usize,
-    /// How many a majority takes.
+    /// The quorum size.
     pub needed: usize,
 }
 
 impl Margin {
-    /// Enough answer.
+    /// Returns whether the responsive voters form a quorum.
     pub fn is_enough(self) -> bool {
         self.answering >= self.needed
     }
 }
 
-/// A member of the group.
+/// The status of one member of the Raft group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Where it is reached.
+    /// The member's network address.
     pub peer: Peer,
-    /// Whether it votes.
+    /// Whether the member is a voter.
     pub voter: bool,
-    /// Entries it is behind; known to the leader only.
+    /// The member's replication lag in entries. Known only on the leader.
     pub lag_entries: Option<u64>,
-    /// Milliseconds since it last answered; 0 for the leader itself. Known only to the leader,
-    /// which contacts it several times a second. On the leader, `None` means that it has not
-    /// answered yet.
+    /// Milliseconds since the member last responded; 0 for the leader itself. Known only on the
+    /// leader, which contacts each member several times a second. On the leader, `None` means that
+    /// the member has not responded yet.
     pub silence_ms: Option<u64>,
-    /// How many milliseconds its clock is ahead of the voters' majority; negative if behind. The
-    /// leader knows this of all members, other servers only of voters.
+    /// The offset of the member's clock from the voters' quorum in milliseconds; positive if ahead.
+    /// The leader has this for all members, other servers only for voters.
     pub clock_offset_ms: Option<i64>,
-    /// Why the latest attempt to reach it failed, if it did. The leader contacts all members, other
-    /// servers only voters.
+    /// The error from the latest attempt to reach the member, if it failed. The leader contacts all
+    /// members, other servers only voters.
     pub trouble: Option<String>,
 }
 
 impl Status {
-    /// Returns the ids of the servers that vote.
+    /// Returns the ids of the voters.
     pub fn voters(&self) -> impl Iterator<Item = ServerId> {
         self.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| *id)
     }
 
-    /// Counts how many of `voters` answered in the last `within_ms`, and how many a quorum needs.
+    /// Counts how many of `voters` responded in the last `within_ms`, and how many a quorum needs.
     /// Meaningful only on the leader: other servers count none.
     pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> Margin {
         let answers = |id: &&ServerId| {
@@ -111,8 +111,8 @@ impl Status {
         Margin { answering: voters.iter().filter(answers).count(), needed: voters.len() / 2 + 1 }
     }
 
-    /// Whether a majority of the voters answered the leader within `within_ms`, the leader
-    /// included. As [`Status::margin`], it means something on the leader only.
+    /// Returns whether a quorum, including the leader, responded in the last `within_ms`. Like
+    /// [`Status::margin`], it is meaningful only on the leader.
     pub fn has_majority(&self, within_ms: u64) -> bool {
         self.margin(&self.voters().collect(), within_ms).is_enough()
     }
@@ -156,7 +156,7 @@ fn role(metrics: &RaftMetrics<ServerId, Peer>) -> Role {
     }
 }
 
-/// The group as this server's log has it, without what only a leader knows.
+/// Returns the members according to this server's log, without the fields that only a leader has.
 pub(super) fn group(metrics: &RaftMetrics<ServerId, Peer>) -> BTreeMap<ServerId, Member> {
     members(metrics, &PeerLiveness::new(metrics.id), |_| None)
 }

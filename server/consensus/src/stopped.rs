@@ -1,5 +1,5 @@
-//! Recovery after a majority is permanently lost: reads the whole log of a stopped server, and
-//! makes that server the only member of its group.
+//! Recovery from permanent quorum loss: reads the whole log of a stopped server, and makes that
+//! server the only member of its group.
 //!
 //! All entries are applied, even those not known here to be committed: the other servers may have
 //! acknowledged them. Acknowledged entries that never reached this server are lost.
@@ -40,11 +40,11 @@ pub struct Stopped<M: Machine> {
 }
 
 impl<M: Machine> Stopped<M> {
-    /// Reads the snapshot and the log without changing their contents.
+    /// Loads a stopped server's snapshot and log without modifying them.
     ///
     /// # Errors
-    /// [`OpenError::Settings`] if there is no log, and those of storage: the server runs, or its
-    /// log is damaged.
+    /// Returns [`OpenError::Settings`] if there is no log, or a storage error if the server is
+    /// still running or its log is damaged.
     pub async fn open(options: Options) -> Result<Self, OpenError> {
         let Options { data_dir, id, clock, .. } = options;
         let no_log =
@@ -68,34 +68,34 @@ impl<M: Machine> Stopped<M> {
         Ok(Self { id, directory, thread, store, vote, last, shared, clock })
     }
 
-    /// Looks at the state at the end of the log.
+    /// Calls `look` with the state as of the last log entry.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.shared.read().machine)
     }
 
-    /// Index of the log's last entry.
+    /// Returns the index of the last log entry.
     #[must_use]
     pub fn last_index(&self) -> u64 {
         self.last.index
     }
 
-    /// The members of the group, this server included, as of the last entry.
+    /// Returns the members of the group, including this server, as of the last log entry.
     #[must_use]
     pub fn members(&self) -> Peers {
         self.shared.read().membership.nodes().map(|(id, peer)| (*id, peer.clone())).collect()
     }
 
     /// Makes this server the only member of its group, and appends `commands` right after. Both
-    /// entries are written atomically and are durable on return. The server leads at once when it
-    /// next starts.
+    /// entries are written atomically and are durable on return. The server becomes the leader as
+    /// soon as it next starts.
     ///
     /// # Errors
-    /// Those of storage.
+    /// Returns an error if a command cannot be serialized or a write to disk fails.
     pub async fn go_on_alone(&self, commands: Vec<M::Command>) -> Result<(), OpenError> {
         let peer = self.members().remove(&self.id).unwrap_or_default();
         let term = self.last.leader_id.term.max(self.vote.map_or(0, |vote| vote.leader_id.term)) + 1;
-        // Vote for itself in a new term. If the append below fails, this looks like one more lost
-        // election.
+        // Vote for this server in a new term. If the append below fails, this looks like one more
+        // lost election.
         self.store.save_vote(codec::render_vote(&Vote::new(term, self.id))).await?;
         let alone = Membership::new(vec![BTreeSet::from([self.id])], Peers::from([(self.id, peer)]));
         let generation = self.directory.next_generation(self.shared.known_generation(self.id) + 1)?;
@@ -110,19 +110,19 @@ impl<M: Machine> Stopped<M> {
         let records = (self.last.index + 1..).zip(payloads).map(record).collect();
         let (written, done) = oneshot::channel();
         let tell = Box::new(move || {
-            // The caller may have gone; the entries stand all the same.
+            // The caller may have been cancelled; the entries are durable regardless.
             let _ = written.send(());
         });
         self.store.append(records, tell).await?;
         done.await.map_err(|_| muster_storage::Error::Closed.into())
     }
 
-    /// Uses the local clock, since no other server can be asked.
+    /// Returns the next timestamp from the local clock, since no other server can be queried.
     fn next_stamp(&self) -> Stamp {
         Stamp { now_ms: self.read(M::latest).now_ms.max(self.clock.now_ms()) }
     }
 
-    /// Frees the data directory.
+    /// Closes the storage and unlocks the data directory.
     pub async fn close(self) {
         let Self { directory, thread, store, .. } = self;
         drop(store);

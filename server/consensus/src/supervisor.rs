@@ -20,16 +20,16 @@ const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 /// The polling interval. Watching openraft's metrics would wake this task several times per entry.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// The task that watches.
+/// The task that supervises openraft and limits the size of the log.
 pub(super) struct Supervisor<M: Machine> {
     pub(super) raft: Raft<M>,
     pub(super) counters: Arc<Counters>,
     pub(super) snapshots: Snapshots,
-    /// Set before openraft is told to stop.
+    /// Set before openraft is shut down.
     pub(super) stopping: Arc<AtomicBool>,
 }
 
-/// Where the last snapshot was and what has come since.
+/// The last snapshot and the log's appended-bytes counter at that time.
 #[derive(Default)]
 struct Since {
     snapshot: Option<LogId>,
@@ -38,13 +38,13 @@ struct Since {
 }
 
 impl<M: Machine> Supervisor<M> {
-    /// Runs until openraft stops.
+    /// Supervises openraft until it stops.
     pub(super) async fn run(self) {
         let (metrics, mut group) = (self.raft.metrics(), self.raft.server_metrics());
         let mut since = Since::default();
         loop {
             let (running, snapshot) = {
-                // Never held across an await: openraft's core waits for it.
+                // Never hold the metrics across an await: that would block openraft's core.
                 let metrics = metrics.borrow();
                 (metrics.running_state.clone(), metrics.snapshot)
             };
@@ -85,7 +85,7 @@ impl<M: Machine> Supervisor<M> {
             Ok(Some(index)) => self.raft.trigger().purge_log(index).await,
             Ok(None) => Ok(()),
             Err(error) => {
-                // The log stays longer than it must; the next snapshot tries again.
+                // The log stays longer than necessary; purging is retried after the next snapshot.
                 tracing::warn!(%error, "snapshots cannot be listed");
                 Ok(())
             }

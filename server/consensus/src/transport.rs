@@ -2,7 +2,7 @@
 //! fixed set of errors.
 //!
 //! A transport authenticates both ends and carries the bytes. It passes incoming messages to a
-//! [`super::PeerHandle`], which checks membership. This crate does not know how the bytes travel.
+//! [`super::PeerHandle`], which checks membership. This crate is independent of the wire protocol.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use super::pre_vote::PreVote;
 use super::proposal::{Forwarded, Proposal};
 use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
 
-/// A message from a leader with entries of its log, or none as a heartbeat.
+/// A leader's `AppendEntries` request. Without entries it is a heartbeat.
 pub type Append<M> = AppendEntriesRequest<TypeConfig<M>>;
 /// The response to an [`Append`].
 pub type Appended = Result<AppendEntriesResponse<ServerId>, RaftError<ServerId>>;
@@ -31,22 +31,22 @@ pub type SnapshotChunk<M> = InstallSnapshotRequest<TypeConfig<M>>;
 /// The response to a [`SnapshotChunk`].
 pub type Installed = Result<InstallSnapshotResponse<ServerId>, RaftError<ServerId, InstallSnapshotError>>;
 
-/// Why a message got no answer from the server it was for.
+/// An error sending a message to another server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// There is no connection, or it broke. The message may have arrived all the same.
+    /// There is no connection, or it broke. The message may still have arrived.
     #[error("it cannot be reached: {0}")]
     Unreachable(String),
-    /// There was no answer within the time given. The message may have arrived.
+    /// No response arrived before the deadline. The message may have arrived.
     #[error("it did not answer in time")]
     TimedOut,
-    /// The message is larger than the wire carries; it was not sent.
+    /// The message exceeds the transport's size limit; it was not sent.
     #[error("the message is too large for the wire")]
     TooLarge {
-        /// Entries that would probably fit, at least one.
+        /// The number of entries that would probably fit, at least 1.
         entries_hint: u64,
     },
-    /// The other end rejected the message: it does not know the sender, or is not the intended
+    /// The peer rejected the message, because the sender is unknown to it or it is not the intended
     /// server. Holds the reason.
     #[error("it refused: {0}")]
     Refused(String),
@@ -57,16 +57,17 @@ pub enum TransportError {
 /// and the leader will learn of it from a voter too.
 ///
 /// # Errors
-/// [`TransportError::Refused`] instead of such an answer.
+/// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
 pub fn believe_appended(answer: Appended, is_voter: impl FnOnce() -> bool) -> Result<Appended, TransportError> {
     let is_higher = matches!(answer, Ok(AppendEntriesResponse::HigherVote(_)));
     if is_higher && !is_voter() { Err(unbelieved()) } else { Ok(answer) }
 }
 
-/// The same for the answer to a chunk that was sent under the vote `sent`.
+/// Like [`believe_appended`], for the response to a snapshot chunk that was sent with the vote
+/// `sent`.
 ///
 /// # Errors
-/// [`TransportError::Refused`].
+/// Returns [`TransportError::Refused`] if a non-voter reports a higher vote.
 pub fn believe_installed(
     answer: Installed,
     sent: Vote,
@@ -80,20 +81,21 @@ fn unbelieved() -> TransportError {
     TransportError::Refused("it does not vote, and says that it knows of a later leader".to_owned())
 }
 
-/// The transport to all peers. Calls are independent and may run concurrently, also to one peer.
+/// The transport to all peers. Calls are independent and may run concurrently, even to the same
+/// peer.
 ///
 /// Each method sends one message to server `to` at address `peer`, and waits up to `within` for the
 /// response. The outer result is the transport's, the inner one is the response. Dropping the
 /// future abandons the message.
 ///
-/// An implementation must make sure, on each connection, that the server at the other end is `to`,
-/// and pass answers through [`believe_appended`] and [`believe_installed`].
+/// An implementation must verify on each connection that the server at the other end is `to`, and
+/// pass responses through [`believe_appended`] and [`believe_installed`].
 #[async_trait::async_trait]
 pub trait Transport<M: Machine>: Send + Sync + 'static {
-    /// Waits until messages can leave this server. Until then it does not stand for election.
+    /// Waits until this server can send messages. It starts no election before then.
     async fn until_open(&self) {}
 
-    /// Replicates entries, or says "I lead".
+    /// Sends log entries or a heartbeat.
     async fn append_entries(
         &self,
         to: ServerId,
@@ -102,11 +104,11 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Appended, TransportError>;
 
-    /// Asks for a vote.
+    /// Requests a vote.
     async fn vote(&self, to: ServerId, peer: &Peer, rpc: Ballot, within: Duration) -> Result<Voted, TransportError>;
 
-    /// Asks whether that server would vote for this one, whose log ends with `last`. A server of an
-    /// older release that does not know the question counts as [`PreVote::Granted`].
+    /// Asks whether the peer would vote for this server, whose log ends with `last`. A peer of an
+    /// older release without pre-vote counts as [`PreVote::Granted`].
     async fn pre_vote(
         &self,
         to: ServerId,
@@ -125,7 +127,7 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Installed, TransportError>;
 
-    /// Hands commands to the leader and waits until they are applied there.
+    /// Forwards a proposal to the leader and waits until it is applied there.
     async fn forward(
         &self,
         to: ServerId,
@@ -134,8 +136,8 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError>;
 
-    /// Asks the leader for an index that holds everything acknowledged so far; the leader confirms
-    /// with a quorum.
+    /// Requests a read index from the leader, which first confirms its leadership with a quorum.
+    /// The index covers everything acknowledged so far.
     async fn read_index(
         &self,
         to: ServerId,
@@ -143,10 +145,10 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Result<u64, ReadError>, TransportError>;
 
-    /// Tells a voter to stand for election now.
+    /// Asks a voter to start an election now.
     async fn campaign(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<(), TransportError>;
 
-    /// Asks what that server's clock shows, milliseconds since 1970.
+    /// Reads the peer's clock, in milliseconds since the Unix epoch.
     async fn read_clock(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<u64, TransportError>;
 }
 
@@ -159,7 +161,7 @@ pub(super) async fn in_time<T>(
     tokio::time::timeout(within, answer).await.unwrap_or(Err(TransportError::TimedOut))
 }
 
-/// A wire that reaches nobody, for a group of one.
+/// A transport that reaches no peers, for a single-server group.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoPeers;
 

@@ -1,4 +1,4 @@
-//! openraft's type parameters, filled in.
+//! openraft's generic types, instantiated for Muster.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,21 +17,21 @@ use super::machine::Machine;
 use super::proposal::ProposalHeader;
 use super::runtime::Runtime;
 
-/// A server's number in the Raft group. It is never used twice: a server that lost its disk comes
-/// back under a new one.
+/// A server's id in the Raft group. Ids are never reused: a server that lost its disk rejoins with
+/// a new one.
 pub type ServerId = u64;
 
-/// Where a server of the group is reached.
+/// The network address of a server in the Raft group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// `host:port` of its peer listener.
+    /// The `host:port` of the server's peer listener.
     pub address: String,
 }
 
-/// The group's members by number.
+/// The group's members, by server id.
 pub type Peers = BTreeMap<ServerId, Peer>;
 
-/// Names the types of a Raft group over the machine `M`.
+/// The openraft type configuration for the state machine `M`.
 pub struct TypeConfig<M>(PhantomData<fn() -> M>);
 
 impl<M: Machine> RaftTypeConfig for TypeConfig<M> {
@@ -46,30 +46,30 @@ impl<M: Machine> RaftTypeConfig for TypeConfig<M> {
     type Responder = openraft::impls::OneshotResponder<Self>;
 }
 
-/// openraft over the machine `M`.
+/// An openraft instance for the state machine `M`.
 pub type Raft<M> = openraft::Raft<TypeConfig<M>>;
 /// A log entry.
 pub type Entry<M> = openraft::Entry<TypeConfig<M>>;
 /// A position in the log: term and index.
 pub type LogId = openraft::LogId<ServerId>;
-/// A vote.
+/// A Raft vote: a term and the server voted for.
 pub type Vote = openraft::Vote<ServerId>;
-/// Who belongs to the group.
+/// The voters and learners of the Raft group.
 pub type Membership = openraft::Membership<ServerId, Peer>;
-/// Who belongs to the group, and since which entry.
+/// A membership and the id of the log entry that introduced it.
 pub type StoredMembership = openraft::StoredMembership<ServerId, Peer>;
-/// What openraft knows of a snapshot.
+/// The metadata of a Raft snapshot.
 pub type SnapshotMeta = openraft::SnapshotMeta<ServerId, Peer>;
-/// A snapshot with its data.
+/// A Raft snapshot with its data.
 pub type Snapshot<M> = openraft::Snapshot<TypeConfig<M>>;
-/// Who leads and who belongs to the group, as openraft tells it.
+/// openraft's metrics on the current leader and membership.
 pub type ServerMetrics = openraft::metrics::RaftServerMetrics<ServerId, Peer>;
-/// openraft's answer to an entry.
+/// openraft's response to a submitted entry.
 pub type WriteAnswer<M> = openraft::raft::ClientWriteResult<TypeConfig<M>>;
-/// A storage failure as openraft wants it; it stops the core.
+/// openraft's storage error. Returning one stops openraft's core.
 pub type StorageError = openraft::StorageError<ServerId>;
 
-/// The commands of one entry, stamped. Cheap to clone.
+/// The commands of one log entry, with their timestamp. Cheap to clone.
 pub struct Batch<M: Machine> {
     stamp: Stamp,
     parts: Arc<[Part<M>]>,
@@ -81,41 +81,43 @@ pub struct Batch<M: Machine> {
 pub struct Part<M: Machine> {
     /// The proposal's header; `None` for a batch that belongs to no client session.
     pub header: Option<ProposalHeader>,
-    /// The commands, in the order in which they apply.
+    /// The commands, in the order in which they are applied.
     pub commands: Arc<[M::Command]>,
 }
 
 impl<M: Machine> Batch<M> {
-    /// `json` must be what [`codec::batch`] makes of the other two; only `codec` calls this.
+    /// Creates a batch. `json` must be the [`codec::batch`] encoding of `stamp` and `parts`; only
+    /// `codec` calls this.
     pub(super) fn from_parts(stamp: Stamp, parts: Arc<[Part<M>]>, json: &str) -> Self {
         Self { stamp, parts, json: json.into(), appended: Arc::default() }
     }
 
-    /// The proposer's time.
+    /// Returns the timestamp that the leader assigned to the batch.
     #[must_use]
     pub fn stamp(&self) -> Stamp {
         self.stamp
     }
 
-    /// The commands by proposal, in the order in which they apply.
+    /// Returns the commands grouped by proposal, in the order in which they are applied.
     #[must_use]
     pub fn parts(&self) -> &[Part<M>] {
         &self.parts
     }
 
-    /// The frozen encoding.
+    /// Returns the batch's stable JSON encoding.
     #[must_use]
     pub fn json(&self) -> &str {
         &self.json
     }
 
-    /// Notes that the batch is in this server's log: from now on it may commit, whatever openraft
-    /// says to the proposer.
+    /// Records that the batch is in this server's log. From now on it may commit, whatever openraft
+    /// returns to the proposer.
     pub(super) fn note_appended(&self) {
         self.appended.store(true, Ordering::Release);
     }
 
-    /// Tells, through any clone, whether the batch ever got into this server's log.
+    /// Returns a flag, shared by all clones, that is set once the batch has been appended to this
+    /// server's log.
     pub(super) fn appended(&self) -> Arc<AtomicBool> {
         self.appended.clone()
     }
@@ -179,7 +181,7 @@ impl<M: Machine> fmt::Debug for Batch<M> {
     }
 }
 
-// openraft asks for serde with its `serde` feature; the bytes are those of `codec`.
+// openraft's `serde` feature requires these impls. They use the encoding of `codec`.
 
 impl<M: Machine> Serialize for Batch<M> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,4 +1,5 @@
-//! The key that encrypts `kubeadm-certs`: 32 random bytes, written as 64 hex digits.
+//! The certificate key, which encrypts the `kubeadm-certs` Secret: 32 random bytes, written as 64
+//! hex digits.
 
 use std::fmt;
 
@@ -7,32 +8,33 @@ use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use super::token::EntropyError;
 
-/// Bytes in a certificate key (`CertificateKeySize` of kubeadm: an AES-256 key).
+/// Length of a certificate key in bytes (kubeadm's `CertificateKeySize`, an AES-256 key).
 pub const LENGTH: usize = 32;
 
-/// A certificate key. Whoever holds it and may read `kubeadm-certs` holds the cluster's CA keys.
+/// The key that encrypts the `kubeadm-certs` Secret. Together with read access to that Secret, it
+/// exposes the cluster's CA keys.
 #[derive(Clone, PartialEq, Eq, Zeroize, ZeroizeOnDrop)]
 pub struct CertificateKey([u8; LENGTH]);
 
-/// Why a text is no certificate key. No message repeats any part of the text.
+/// An error parsing a certificate key. The messages never include any part of the input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateKeyError {
-    /// Too short or too long.
+    /// The input is not 64 characters long.
     #[error("the certificate key has {found} characters, not {}", LENGTH * 2)]
     Length {
-        /// Characters found.
+        /// The number of characters in the input.
         found: usize,
     },
-    /// Not hexadecimal.
+    /// The input contains a character that is not a hex digit.
     #[error("character {position} of the certificate key is no hex digit")]
     Digit {
-        /// Counted from 1.
+        /// The 1-based position of the invalid character.
         position: usize,
     },
 }
 
 impl CertificateKey {
-    /// Parses 64 hex digits of either case.
+    /// Parses a key from 64 hex digits in upper or lower case.
     pub fn parse(text: &str) -> Result<Self, CertificateKeyError> {
         let found = text.chars().count();
         if found != LENGTH * 2 {
@@ -46,20 +48,20 @@ impl CertificateKey {
         Ok(key)
     }
 
-    /// Makes a new key from the system's random source.
+    /// Generates a key from the system's random number generator.
     pub fn generate() -> Result<Self, EntropyError> {
         let mut key = Self([0; LENGTH]);
         aws_lc_rs::rand::fill(&mut key.0).map_err(|_| EntropyError)?;
         Ok(key)
     }
 
-    /// The key's bytes, for sealing or encrypting.
+    /// Returns the raw key bytes, for sealing the key or encrypting with it.
     pub fn expose_bytes(&self) -> &[u8; LENGTH] {
         &self.0
     }
 
-    /// The key as 64 lower-case hex digits. There is no `Display`, so that nobody prints one by
-    /// accident.
+    /// Returns the key as 64 lower-case hex digits. The type does not implement `Display`, which
+    /// prevents accidental printing.
     pub fn expose(&self) -> SecretText {
         SecretText::from(hex::encode(self.0))
     }
@@ -78,7 +80,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn keys_that_kubeadm_generated_parse_and_come_back_unchanged() {
+    fn kubeadm_generated_keys_round_trip() {
         let text = vectors::text("tokens/certificate-key-10.txt");
         assert_eq!(text.lines().count(), 10);
         for line in text.lines() {
@@ -87,14 +89,14 @@ mod tests {
     }
 
     #[test]
-    fn what_kubeadm_refuses_is_refused() {
+    fn wrong_length_and_non_hex_keys_are_rejected() {
         assert_eq!(CertificateKey::parse("abcd").unwrap_err(), CertificateKeyError::Length { found: 4 });
         let text = format!("{}z", "0".repeat(63));
         assert_eq!(CertificateKey::parse(&text).unwrap_err(), CertificateKeyError::Digit { position: 64 });
     }
 
     #[test]
-    fn generated_keys_differ_and_debug_hides_them() {
+    fn generated_keys_differ_and_are_redacted_in_debug() {
         let key = CertificateKey::generate().unwrap();
         assert_ne!(key, CertificateKey::generate().unwrap());
         assert_eq!(format!("{key:?}"), "CertificateKey([redacted])");
@@ -102,7 +104,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_key_survives_text_and_back(bytes: [u8; LENGTH]) {
+        fn any_key_round_trips_through_hex(bytes: [u8; LENGTH]) {
             let key = CertificateKey(bytes);
             prop_assert_eq!(&CertificateKey::parse(key.expose().expose()).unwrap(), &key);
             prop_assert_eq!(&CertificateKey::parse(&key.expose().expose().to_uppercase()).unwrap(), &key);

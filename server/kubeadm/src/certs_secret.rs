@@ -1,9 +1,9 @@
-//! `kubeadm-certs`: the Secret by which control planes get the cluster's CAs, encrypted under the
-//! certificate key.
+//! The `kubeadm-certs` Secret, which distributes the cluster's CAs to control-plane nodes,
+//! encrypted with the certificate key.
 //!
-//! Every value is AES-256-GCM with the 12-byte nonce in front and no associated data, as in
-//! kubeadm. Without associated data, anyone who may write the Secret can swap values between names.
-//! That is a limit of stock kubeadm, and the reason to deliver the files directly where it matters.
+//! As in kubeadm, each value is encrypted with AES-256-GCM, prefixed with its 12-byte nonce, and
+//! has no associated data. Anyone with write access to the Secret can therefore swap values between
+//! entries. This is a limitation of stock kubeadm; deliver the files directly where it matters.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use base64::Engine as _;
@@ -14,28 +14,28 @@ use zeroize::Zeroizing;
 
 use super::certificate_key::CertificateKey;
 
-/// The Secret's name, in namespace `kube-system`.
+/// The name of the Secret in the `kube-system` namespace.
 pub const NAME: &str = "kubeadm-certs";
-/// The description that kubeadm gives to the token that owns the Secret. The token has no usages;
-/// its expiry deletes the Secret.
+/// The description that kubeadm sets on the token that owns the Secret. The token has no usages.
+/// When it expires, the Secret is garbage-collected.
 pub const OWNER_DESCRIPTION: &str = "Proxy for managing TTL for the kubeadm-certs secret";
 
-/// Where the cluster's etcd runs; it decides which files are shared.
+/// The etcd topology of a cluster, which determines the files that control-plane nodes share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EtcdTopology {
-    /// A member on each control plane.
+    /// Each control-plane node runs an etcd member.
     Stacked,
-    /// Elsewhere.
+    /// etcd runs outside the cluster.
     External,
 }
 
-/// A file that the control planes of a cluster share.
+/// A certificate or key file shared by all control-plane nodes of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SharedFile {
-    /// Its name in the Secret's data.
+    /// The file's key in the Secret's `data`.
     pub data_key: &'static str,
-    /// Its path below the certificates' folder; for external etcd the cluster's configuration names
-    /// the path.
+    /// The path relative to the certificates directory. `None` for external etcd files, whose paths
+    /// come from the cluster configuration.
     pub path: Option<&'static str>,
 }
 
@@ -71,7 +71,8 @@ const EXTERNAL: [SharedFile; 9] = [
 ];
 
 impl EtcdTopology {
-    /// All files of the topology. kubeadm refuses a Secret in which one of these names is missing.
+    /// Returns the shared files of this topology. kubeadm rejects a Secret that lacks an entry for
+    /// any of them.
     pub fn shared_files(self) -> &'static [SharedFile] {
         match self {
             Self::Stacked => &STACKED,
@@ -80,40 +81,41 @@ impl EtcdTopology {
     }
 }
 
-/// Plain files by data key. An empty or absent file means "not stored": that is how the key of an
-/// external CA is left out.
+/// Plaintext file contents by Secret data key. An empty or absent file is not stored, which is how
+/// the key of an external CA is omitted.
 pub type Files = BTreeMap<String, Zeroizing<Vec<u8>>>;
 
-/// The bootstrap token Secret whose deletion deletes `kubeadm-certs`.
+/// The bootstrap token Secret that owns `kubeadm-certs`. Deleting the owner also deletes
+/// `kubeadm-certs`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
-    /// The owning object's name, `bootstrap-token-<id>`.
+    /// The name of the owning Secret, `bootstrap-token-<id>`.
     pub name: String,
-    /// Its uid, known once it has been created.
+    /// The UID that the API server assigned to the owning Secret.
     pub uid: String,
 }
 
-/// Why the Secret could not be made or read.
+/// An error building or decrypting the `kubeadm-certs` Secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertsSecretError {
-    /// A file that the topology does not have.
+    /// The file does not belong to the etcd topology.
     #[error("{0:?} is no file of this etcd topology")]
     ForeignFile(String),
-    /// A name of the topology is absent from the Secret.
+    /// The Secret lacks an entry that the topology requires.
     #[error("{NAME} has no entry {0:?}")]
     Missing(String),
-    /// A value is neither empty nor base64 of nonce, ciphertext and tag.
+    /// A non-empty value is not the base64 encoding of a nonce, ciphertext and tag.
     #[error("the entry {0:?} of {NAME} is malformed")]
     Malformed(String),
-    /// Another key, or changed since.
+    /// The entry was encrypted with a different key or has been modified.
     #[error("the entry {0:?} of {NAME} does not open with this certificate key")]
     WrongKey(String),
-    /// The encryption itself failed; nothing was made.
+    /// Encryption failed, so no Secret was built.
     #[error("encryption failed")]
     Encryption,
 }
 
-/// The encrypted Secret, each value under a nonce of its own from the system's random source.
+/// Builds the manifest of the encrypted Secret. Each value is encrypted with its own random nonce.
 pub fn generate_manifest(
     topology: EtcdTopology,
     files: &Files,
@@ -146,7 +148,7 @@ pub fn generate_manifest(
     Ok(json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data }))
 }
 
-/// The plain files of a Secret as the API server returns it; names stored empty are left out.
+/// Decrypts the files in a Secret returned by the API server. Empty entries are omitted.
 pub fn open(topology: EtcdTopology, secret: &Value, key: &CertificateKey) -> Result<Files, CertsSecretError> {
     let mut files = Files::new();
     for file in topology.shared_files() {
@@ -163,7 +165,7 @@ pub fn open(topology: EtcdTopology, secret: &Value, key: &CertificateKey) -> Res
 
 fn generate_encrypted(plain: &[u8], key: &CertificateKey) -> Result<Vec<u8>, CertsSecretError> {
     let cipher = cipher(key)?;
-    // Room for the tag, so that no copy of the plain text stays behind where the buffer grew.
+    // Reserve space for the tag, so that a reallocation cannot leave a plaintext copy behind.
     let mut sealed = Vec::with_capacity(plain.len() + AES_256_GCM.tag_len());
     sealed.extend_from_slice(plain);
     let nonce = cipher.seal_in_place_append_tag(Aad::empty(), &mut sealed).map_err(|_| CertsSecretError::Encryption)?;

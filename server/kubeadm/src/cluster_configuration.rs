@@ -1,4 +1,4 @@
-//! The `ClusterConfiguration` of a kubeadm cluster, as stored in its ConfigMap `kubeadm-config`.
+//! The `ClusterConfiguration` of a kubeadm cluster, as stored in the `kubeadm-config` ConfigMap.
 
 use serde::Deserialize;
 
@@ -8,38 +8,39 @@ use super::endpoint::{DEFAULT_PORT, Endpoint};
 pub const NAMESPACE: &str = "kube-system";
 /// Name of the ConfigMap.
 pub const CONFIG_MAP: &str = "kubeadm-config";
-/// Its entry.
+/// The ConfigMap data key that holds the configuration.
 pub const KEY: &str = "ClusterConfiguration";
 
-/// The part of it that joins depend on. Fields are named as kubeadm names them; what is not there
-/// is empty.
+/// The `ClusterConfiguration` fields that joins depend on. Field names follow kubeadm, and absent
+/// fields are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterConfiguration {
-    /// Such as `v1.36.2`.
+    /// The Kubernetes version, such as `v1.36.2`.
     pub kubernetes_version: String,
-    /// Such as `k8s.example.org:6443`; empty: kubeadm adds no further control plane.
+    /// The control-plane endpoint, such as `k8s.example.org:6443`. If it is empty, kubeadm refuses
+    /// to add control-plane nodes.
     pub control_plane_endpoint: String,
-    /// Addresses.
+    /// The cluster's subnets and DNS domain.
     pub networking: Networking,
-    /// All of it, with the fields above.
+    /// The complete document, including the fields above.
     #[serde(skip)]
     pub whole: serde_json::Value,
 }
 
-/// Addresses and names inside of the cluster.
+/// The `networking` section of a `ClusterConfiguration`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Networking {
-    /// Of pods.
+    /// The Pod subnet in CIDR notation.
     pub pod_subnet: String,
-    /// Of services.
+    /// The Service subnet in CIDR notation.
     pub service_subnet: String,
-    /// DNS domain.
+    /// The cluster's DNS domain.
     pub dns_domain: String,
 }
 
-/// It can't be read.
+/// The error returned when a `ClusterConfiguration` cannot be parsed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "its ClusterConfiguration can't be read: correct its YAML with `kubectl -n kube-system edit configmap kubeadm-config`"
@@ -47,17 +48,19 @@ pub struct Networking {
 pub struct Unreadable;
 
 impl ClusterConfiguration {
-    /// Reads it, of any version of kubeadm's API: these fields are called the same in all.
+    /// Parses a `ClusterConfiguration` of any kubeadm API version. The fields read here have the
+    /// same names in all versions.
     ///
     /// # Errors
-    /// If it is not YAML of that form.
+    /// Returns [`Unreadable`] if the input is not valid YAML or a field has the wrong type.
     pub fn parse(yaml: &str) -> Result<Self, Unreadable> {
         let options = || serde_saphyr::options! { with_snippet: false };
         let read = serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| Unreadable)?;
         Ok(Self { whole: serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| Unreadable)?, ..read })
     }
 
-    /// The stable endpoint with its port, which kubeadm lets one leave out.
+    /// Returns the control-plane endpoint, adding the default port if it was omitted, or `None` if
+    /// no endpoint is set.
     #[must_use]
     pub fn endpoint(&self) -> Option<String> {
         let text = self.control_plane_endpoint.trim();
@@ -79,7 +82,7 @@ mod tests {
         networking:\n  dnsDomain: cluster.local\n  podSubnet: 198.19.0.0/16\n  serviceSubnet: 198.18.0.0/20\nproxy: {}\n";
 
     #[test]
-    fn what_kubeadm_stores_is_read() {
+    fn stored_cluster_configuration_is_parsed() {
         let read = ClusterConfiguration::parse(YAML).unwrap();
         assert_eq!(
             (read.kubernetes_version.as_str(), read.endpoint().as_deref()),
@@ -92,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn an_endpoint_without_a_port_has_kubeadms() {
+    fn endpoint_without_port_gets_default_port() {
         let with = |text: &str| {
             let endpoint = text.to_owned();
             ClusterConfiguration { control_plane_endpoint: endpoint, ..ClusterConfiguration::default() }.endpoint()

@@ -1,4 +1,4 @@
-//! Finds what kubeadm or Kubernetes would refuse in a cluster's spec, before any machine exists.
+//! Validates a cluster spec against kubeadm and Kubernetes rules before any machine is provisioned.
 
 use muster_cluster::{
     Certificates, ClusterSpec, Pool, Role,
@@ -12,9 +12,9 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// All faults of a spec: those of [`ClusterSpec::faults`], and those that depend on the Kubernetes
-/// version. If the spec contains secrets, only those are reported, because other faults quote
-/// values.
+/// Returns all validation errors in a spec: those from [`ClusterSpec::faults`] and those that
+/// depend on the Kubernetes version. If the spec contains secrets, only those are reported, because
+/// other errors quote values.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let secrets = spec_secrets::faults(spec);
@@ -36,11 +36,11 @@ pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     faults.0
 }
 
-/// Checks `vMAJOR.MINOR.PATCH`, as Kubernetes releases are named, and that Muster can render for
-/// it.
+/// Checks that `version` has the form `vMAJOR.MINOR.PATCH` and is a Kubernetes version that Muster
+/// supports.
 ///
 /// # Errors
-/// A sentence that says what is wrong with it.
+/// Returns a message if the version is malformed or unsupported.
 pub fn check_version(version: &str) -> Result<(), String> {
     if !version.starts_with('v') {
         return Err(format!("{version:?} is no Kubernetes version: write it like v1.36.2"));
@@ -48,10 +48,11 @@ pub fn check_version(version: &str) -> Result<(), String> {
     KubernetesVersion::parse_supported(version).map(|_| ()).map_err(|error| error.to_string())
 }
 
-/// Checks `HOST:PORT`; the host is a name or an address, IPv6 in brackets.
+/// Checks that `endpoint` has the form `HOST:PORT`. The host is a DNS name or an IP address, with
+/// IPv6 in brackets.
 ///
 /// # Errors
-/// A sentence that says what is wrong with it.
+/// Returns a message that describes the invalid part.
 pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
     endpoint.parse::<Endpoint>().map(|_| ()).map_err(|error| error.to_string())
 }
@@ -71,7 +72,7 @@ fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults)
     }
     let mut seen = std::collections::BTreeSet::new();
     for text in &pool.taints {
-        // The API server refuses a Node with two such taints.
+        // The API server rejects a Node with two taints that have the same key and effect.
         let twice = || format!("{text:?} has the key and the effect of an earlier taint: take one of them out");
         let taint = text.parse::<Taint>().map_err(|error| error.to_string());
         let once = taint.and_then(|taint| seen.insert((taint.key, taint.effect)).then_some(()).ok_or_else(twice));
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_written_as_kubernetes_writes_them() {
+    fn version_must_match_kubernetes_release_format() {
         for version in ["v1.36.2", "v1.31.0", "v1.37.0-rc.1"] {
             assert_eq!(check_version(version), Ok(()), "{version}");
         }
@@ -96,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn what_depends_on_kubernetes_is_refused_with_its_field() {
+    fn kubernetes_specific_errors_name_their_field() {
         let said = |pool: serde_json::Value, kubeadm: serde_json::Value| {
             let mut whole = json!({ "name": "w", "role": "worker" });
             whole.as_object_mut().unwrap().extend(pool.as_object().unwrap().clone());

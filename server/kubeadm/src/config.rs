@@ -1,12 +1,13 @@
-//! kubeadm's configuration files, rendered for the version that will read them.
+//! Renders kubeadm configuration files for a given Kubernetes version.
 //!
-//! Documents are first built in the format of the newest API (`v1beta4`). The cluster file's own
-//! fields are checked against a schema and merged in, and the result is converted to the target's
-//! API. Fields that Muster owns (discovery, tokens, keys, names) cannot be set in the cluster file.
+//! Documents are first built in the format of the newest API (`v1beta4`). The kubeadm fields of the
+//! cluster file are validated against a schema and merged in, and the result is converted to the
+//! target API version. Fields that Muster manages (discovery, tokens, keys, names) cannot be set in
+//! the cluster file.
 //!
-//! `inputs` says what is needed, `schema` is the data about kubeadm's types, `extra` checks a
-//! cluster file's fields, `merge` puts the two trees together, `init` and `join` make the files,
-//! `document` writes YAML.
+//! `inputs` defines the input types, `schema` describes kubeadm's types, `extra` validates the
+//! cluster file's fields, and `merge` combines them with Muster's. `init` and `join` build the
+//! documents, and `document` serializes them as YAML.
 
 mod document;
 mod extra;
@@ -33,57 +34,58 @@ pub use taint::TaintError;
 
 use muster_secrets::seal::SecretText;
 
-/// A configuration file, ready for `kubeadm … --config FILE`.
+/// A rendered configuration file, ready for `kubeadm … --config FILE`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rendered {
     /// The YAML documents, secrets included.
     pub file: SecretText,
-    /// The same with every token and key of ours replaced, for people to read.
+    /// The same documents with Muster's tokens and keys redacted, for display.
     pub masked: String,
-    /// The phases to skip: Muster's and the cluster file's. They are in the file too where its API
-    /// knows the field (not in `v1beta2`), but a `--skip-phases` flag *replaces* the file's list,
-    /// so whoever gives the flag must add these to it.
+    /// The phases to skip, from both Muster and the cluster file. They are also written to the
+    /// file, except for `v1beta2`, which lacks the field. A `--skip-phases` flag *replaces* the
+    /// list in the file, so a caller that passes the flag must include these phases.
     pub skip_phases: Vec<String>,
 }
 
-/// Why no file was rendered.
+/// An error rendering a kubeadm configuration file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// The cluster file's own fields do not fit.
+    /// The kubeadm fields of the cluster file are invalid.
     #[error(transparent)]
     Extra(#[from] ExtraProblems),
-    /// Kubernetes asks for a DNS-1123 subdomain.
+    /// The node name is not a DNS-1123 subdomain, as Kubernetes requires.
     #[error("node name {0:?} is not a lower-case DNS name")]
     NodeName(String),
-    /// Not a comma-separated list of `ADDRESS/BITS`.
+    /// A subnet field is not a comma-separated list of CIDRs.
     #[error("{field} {value:?} is not a network such as 10.244.0.0/16, or two of them with a comma between")]
     Subnet {
         /// The field's name.
         field: &'static str,
-        /// The value as it was given.
+        /// The invalid value.
         value: String,
     },
-    /// Not a DNS name.
+    /// The cluster's DNS domain is not a valid DNS name.
     #[error("dnsDomain {0:?} is not a lower-case DNS name")]
     DnsDomain(String),
-    /// A path that must not depend on a working directory.
+    /// A path that must be absolute is relative.
     #[error("{field} {value:?} is not an absolute path")]
     RelativePath {
         /// The field's name.
         field: &'static str,
-        /// The value as it was given.
+        /// The invalid value.
         value: String,
     },
-    /// kubeadm creates these one by one, at about 0.4 s each.
+    /// The init configuration has too many bootstrap tokens. kubeadm creates them sequentially, at
+    /// about 0.4 s each.
     #[error(
         "{found} bootstrap tokens in one init configuration; at most {MAX_INIT_TOKENS} are allowed, create the rest afterwards"
     )]
     TooManyTokens {
-        /// How many were given.
+        /// The number of tokens given.
         found: usize,
     },
-    /// kubeadm fills in what is left empty: both usages, and its default group, which may read
-    /// `kubeadm-certs`.
+    /// A token lacks the `authentication` usage or a group. kubeadm would fill empty lists with
+    /// both usages and its default group, which can read `kubeadm-certs`.
     #[error(
         "bootstrap token {id} needs the usage authentication and a group; kubeadm init would add its default group"
     )]
@@ -91,20 +93,20 @@ pub enum ConfigError {
         /// The token's id.
         id: String,
     },
-    /// Discovery by token without a pin trusts anyone at the endpoint.
+    /// Token discovery has no CA pin, so the node would trust any server at the endpoint.
     #[error("discovery by token without a CA pin is refused unless unsafeSkipCAVerification is written out")]
     Unpinned,
-    /// A flag given twice where the target's API has room for one.
+    /// A flag is repeated, but the target API version allows only one value per flag.
     #[error("{path}: {name:?} is given more than once, which {api} cannot express")]
     RepeatedArgument {
         /// Path of the field in the document.
         path: String,
-        /// The argument.
+        /// The name of the repeated flag.
         name: String,
-        /// The target's API.
+        /// The target API version.
         api: &'static str,
     },
-    /// The YAML writer refused; a value holds something that no YAML text can.
+    /// A value could not be serialized as YAML.
     #[error("the configuration could not be written: {0}")]
     Yaml(String),
 }

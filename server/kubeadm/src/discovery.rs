@@ -1,9 +1,8 @@
-//! Kubeconfigs by which a joining machine finds its cluster: the file that Muster gives to a node,
-//! and the public `cluster-info`.
+//! Discovery kubeconfigs for joining nodes: the file that Muster sends to a node, and the public
+//! `cluster-info`.
 //!
-//! They are written out by hand instead of through a YAML serialiser: `cluster-info` is signed byte
-//! for byte, and every value in them is base64, an endpoint or a token, none of which needs quoting
-//! beyond what is shown.
+//! They are formatted by hand instead of with a YAML serializer, because `cluster-info` is signed
+//! byte for byte. Every value is base64, an endpoint or a token, so no further quoting is needed.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,28 +11,29 @@ use muster_secrets::seal::SecretText;
 use super::endpoint::Endpoint;
 use super::token::BootstrapToken;
 
-/// Name of the public ConfigMap that says where the cluster is.
+/// The name of the public ConfigMap that holds the cluster's endpoint and CA.
 pub const CLUSTER_INFO: &str = "cluster-info";
-/// The namespace of the ConfigMap `cluster-info`.
+/// The namespace of the `cluster-info` ConfigMap.
 pub const CLUSTER_INFO_NAMESPACE: &str = "kube-public";
-/// kubeadm's binding by which everybody may read it (kubeadm
+/// The name of kubeadm's RoleBinding that makes `cluster-info` publicly readable (kubeadm
 /// cmd/phases/bootstraptoken/clusterinfo).
 pub const CLUSTER_INFO_BINDING: &str = muster_cluster::upkeep::OPENS_CLUSTER_INFO;
-/// Which of its data is signed.
+/// The `cluster-info` data key that holds the signed kubeconfig.
 pub const CLUSTER_INFO_KEY: &str = "kubeconfig";
 
-/// Where a joining machine finds its cluster.
+/// The endpoint and CA that a joining node needs to discover its cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Discovery<'a> {
-    /// The cluster's CA certificates in PEM; embedded, so that nothing needs to be verified by pin.
+    /// The cluster's CA certificates in PEM. They are embedded in the kubeconfig, so no pin is
+    /// needed.
     pub ca_pem: &'a str,
-    /// The API server.
+    /// The API server endpoint.
     pub endpoint: &'a Endpoint,
 }
 
 impl Discovery<'_> {
-    /// A discovery file with the token as credential: works with anonymous requests turned off, and
-    /// needs no `tlsBootstrapToken` beside it.
+    /// Renders a discovery file with the token as its credential. It works with anonymous requests
+    /// disabled and needs no separate `tlsBootstrapToken`.
     pub fn file_with_token(&self, token: &BootstrapToken) -> SecretText {
         SecretText::from(format!(
             "apiVersion: v1\nkind: Config\n{}  name: cluster\n\
@@ -45,10 +45,12 @@ impl Discovery<'_> {
         ))
     }
 
-    /// The kubeconfig of the `cluster-info` ConfigMap, byte for byte as kubeadm 1.36 writes it. It
-    /// also serves as a discovery file without credentials: kubeadm accepts a file without
+    /// Renders the kubeconfig of the `cluster-info` ConfigMap, byte for byte as kubeadm 1.36 writes
+    /// it.
+    ///
+    /// It also serves as a discovery file without credentials: kubeadm accepts a file without
     /// contexts, but not a context without a user. The join then needs a `tlsBootstrapToken`, and
-    /// the API server must answer anonymous requests (403 is enough, 401 is not).
+    /// the API server must allow anonymous requests (a 403 response is fine, a 401 is not).
     pub fn cluster_info(&self) -> String {
         format!(
             "apiVersion: v1\n{}  name: \"\"\ncontexts: null\ncurrent-context: \"\"\nkind: Config\nusers: null\n",
@@ -65,8 +67,8 @@ impl Discovery<'_> {
     }
 }
 
-/// The endpoint that the kubeconfig in `cluster-info` names, with its port; `None` if it names
-/// none.
+/// Returns the `HOST:PORT` endpoint in the `cluster-info` kubeconfig, or `None` if there is no
+/// valid one.
 #[must_use]
 pub fn endpoint_of(kubeconfig: &str) -> Option<String> {
     let options = serde_saphyr::options! { with_snippet: false };
@@ -89,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn the_endpoint_is_read_back() {
+    fn endpoint_round_trips_through_cluster_info() {
         let named =
             with_discovery(|discovery| (discovery.endpoint.to_string(), endpoint_of(&discovery.cluster_info())));
         assert_eq!(named.1, Some(named.0));
@@ -97,13 +99,13 @@ mod tests {
     }
 
     #[test]
-    fn cluster_info_equals_kubeadms_byte_for_byte() {
+    fn cluster_info_matches_kubeadm_byte_for_byte() {
         let expected = &vectors::json("cluster-rsa/cm-cluster-info.json")["data"]["kubeconfig"];
         assert_eq!(with_discovery(|d| d.cluster_info()), expected.as_str().unwrap());
     }
 
     #[test]
-    fn the_file_with_a_token_names_it_in_the_current_context() {
+    fn discovery_file_uses_token_in_current_context() {
         let token = BootstrapToken::parse("123456.0123456789012345").unwrap();
         let file = with_discovery(|d| d.file_with_token(&token));
         let tree: Value = serde_saphyr::from_str(file.expose()).unwrap();
@@ -113,7 +115,7 @@ mod tests {
         assert_eq!(tree["current-context"], tree["contexts"][0]["name"]);
         assert_eq!(tree["contexts"][0]["context"]["cluster"], tree["clusters"][0]["name"]);
         assert_eq!(tree["contexts"][0]["context"]["user"], tree["users"][0]["name"]);
-        // All digits and one dot: a number, were it not quoted.
+        // Without quotes, this token would be parsed as a number.
         assert_eq!(tree["users"][0]["user"]["token"], "123456.0123456789012345");
     }
 }

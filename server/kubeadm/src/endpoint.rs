@@ -1,4 +1,4 @@
-//! The address that a cluster's API server is reached at: a host and a port.
+//! The host and port of a cluster's API server.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
@@ -6,10 +6,11 @@ use std::str::FromStr;
 
 use muster_cluster::names::check_subdomain;
 
-/// The port that kubeadm takes when none is given.
+/// kubeadm's default API server port.
 pub const DEFAULT_PORT: u16 = 6443;
 
-/// `HOST:PORT`, where the host is a DNS name, an IPv4 address or an IPv6 address in brackets.
+/// An API server endpoint, `HOST:PORT`. The host is a DNS name, an IPv4 address or an IPv6 address
+/// in brackets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     host: Host,
@@ -22,13 +23,14 @@ enum Host {
     Address(IpAddr),
 }
 
-/// Why a text is no endpoint.
+/// An error parsing an endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EndpointError {
-    /// No port. kubeadm would fall back to another node's bind port, so it must be written out.
+    /// The port is missing. It is required because kubeadm would fall back to another node's bind
+    /// port.
     #[error("endpoint {0:?} has no port (expected HOST:PORT, such as k8s.example.org:{DEFAULT_PORT})")]
     NoPort(String),
-    /// The port is no number from 1 to 65535.
+    /// The port is not a number from 1 to 65535.
     #[error("the port of endpoint {0:?} is not a number from 1 to 65535: write HOST:PORT, without https:// or a path")]
     Port(String),
     /// The host is neither a DNS name nor an address.
@@ -39,7 +41,8 @@ pub enum EndpointError {
 }
 
 impl Endpoint {
-    /// The host, without the brackets of an IPv6 address: what a certificate must name.
+    /// Returns the host as it must appear in a certificate, without the brackets of an IPv6
+    /// address.
     pub fn host(&self) -> String {
         match &self.host {
             Host::Name(name) => name.clone(),
@@ -47,7 +50,7 @@ impl Endpoint {
         }
     }
 
-    /// The host as an address, if it is one.
+    /// Returns the host as an IP address, or `None` if it is a DNS name.
     pub fn address(&self) -> Option<IpAddr> {
         match self.host {
             Host::Name(_) => None,
@@ -55,12 +58,12 @@ impl Endpoint {
         }
     }
 
-    /// The port, never 0.
+    /// Returns the port, which is never 0.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// `https://HOST:PORT`, as a kubeconfig wants it.
+    /// Returns the URL `https://HOST:PORT`, for use in a kubeconfig.
     pub fn url(&self) -> String {
         format!("https://{self}")
     }
@@ -112,7 +115,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn names_and_addresses_are_endpoints() {
+    fn dns_names_and_ip_addresses_parse() {
         for text in ["k8s.prod:6443", "192.0.2.11:6443", "[2001:db8::1]:443", "a:1"] {
             assert_eq!(text.parse::<Endpoint>().unwrap().to_string(), text);
         }
@@ -122,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named() {
+    fn parse_error_identifies_invalid_part() {
         let error = |text: &str| text.parse::<Endpoint>().unwrap_err();
         for text in ["", "k8s.prod", "[2001:db8::1]"] {
             assert_eq!(error(text), EndpointError::NoPort(text.into()), "{text}");
@@ -147,7 +150,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_parses_prints_to_something_that_parses_to_the_same(text in "\\PC{0,24}|\\[[0-9a-f:]{2,20}\\]:[0-9]{1,5}") {
+        fn parsed_endpoint_round_trips_through_display(text in "\\PC{0,24}|\\[[0-9a-f:]{2,20}\\]:[0-9]{1,5}") {
             if let Ok(endpoint) = text.parse::<Endpoint>() {
                 prop_assert_eq!(endpoint.to_string().parse::<Endpoint>().unwrap(), endpoint);
             }

@@ -1,11 +1,11 @@
-//! What a cluster that exists can have from Muster: what kubeadm has written down in it, compared
-//! with what runs there.
+//! Compatibility checks for importing an existing cluster. They compare kubeadm's stored
+//! configuration with the running components.
 //!
-//! `kubeadm join` builds a machine from the ConfigMaps `kubeadm-config` and `kubelet-config`, and
-//! looks at nothing else. So a new machine is like the others only if these are true.
+//! `kubeadm join` configures a node only from the `kubeadm-config` and `kubelet-config` ConfigMaps.
+//! A new node therefore matches the existing ones only if those ConfigMaps are accurate.
 //!
-//! Text from the cluster enters a sentence only as a single bounded word, and values of flags only
-//! where they are paths or subnets.
+//! Messages include text from the cluster only as single, length-limited words, and flag values
+//! only if they are paths or subnets.
 
 mod control_planes;
 #[cfg(test)]
@@ -33,20 +33,20 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// The answer to a question for one object.
+/// The result of reading one object from the API server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Seen<T> {
-    /// The object, as the API server gave it.
+    /// The object as returned by the API server.
     There(T),
-    /// The API server says that there is none (404).
+    /// The object does not exist (404).
     Absent,
-    /// The user may not read it (403).
+    /// The user is not allowed to read the object (403).
     #[default]
     Hidden,
 }
 
 impl<T> Seen<T> {
-    /// What was read, if anything.
+    /// Returns the object if it was read.
     pub fn there(&self) -> Option<&T> {
         match self {
             Self::There(it) => Some(it),
@@ -55,13 +55,13 @@ impl<T> Seen<T> {
     }
 }
 
-/// What was read from a cluster's API. What could not be read is empty, and nothing is concluded
-/// from it.
+/// Data collected from the API of an existing cluster. Fields that could not be read are empty, and
+/// their checks are skipped.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Survey {
-    /// `gitVersion` of the API server that answered.
+    /// The `gitVersion` reported by the API server.
     pub version: String,
-    /// From ConfigMap `kubeadm-config`.
+    /// The `ClusterConfiguration` from the `kubeadm-config` ConfigMap.
     pub configuration: Seen<ClusterConfiguration>,
     /// The YAML in ConfigMap `kubelet-config`.
     pub kubelet: Seen<String>,
@@ -69,25 +69,26 @@ pub struct Survey {
     pub proxy_kubeconfig: String,
     /// The kubeconfig in ConfigMap `cluster-info`.
     pub cluster_info: String,
-    /// Some of its Nodes.
+    /// A sample of the cluster's Nodes.
     pub nodes: Vec<Value>,
-    /// The Nodes that have the label of control planes; `None` if they could not be listed.
+    /// The Nodes with the control-plane label, or `None` if they could not be listed.
     pub control_planes: Option<Vec<Value>>,
-    /// The Pods of its API servers.
+    /// The API server Pods.
     pub api_servers: Vec<Value>,
-    /// The Pods of all programs of its control planes.
+    /// The Pods of all control-plane components.
     pub static_pods: Vec<Value>,
-    /// The paths of [`NEEDED`] of which the API server says that nothing is there.
+    /// The paths in [`NEEDED`] for which the API server returned 404.
     pub absent: Vec<&'static str>,
-    /// The address of the Service `kubernetes`.
+    /// The cluster IP of the `kubernetes` Service.
     pub api_service: Option<IpAddr>,
-    /// The ids of the keys that verify service accounts' tokens.
+    /// The IDs of the keys that verify service account tokens.
     pub signing_keys: Vec<String>,
-    /// PEM of the authority that its API servers trust for front proxies.
+    /// The front-proxy CA that the API servers trust, in PEM.
     pub front_proxy_ca: String,
 }
 
-/// A cluster of which only the configuration is known, and that runs the version written there.
+/// Creates a survey from the configuration alone, assuming that the cluster runs the configured
+/// version.
 impl From<ClusterConfiguration> for Survey {
     fn from(configuration: ClusterConfiguration) -> Self {
         let version = configuration.kubernetes_version.clone();
@@ -95,23 +96,24 @@ impl From<ClusterConfiguration> for Survey {
     }
 }
 
-/// What a cluster can have.
+/// The result of the compatibility checks for an existing cluster.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// Why no control plane can be added; empty if one can.
+    /// The reasons why no control-plane node can be added. Empty if one can.
     pub workers_only: Vec<String>,
-    /// What else an operator must know before a machine joins.
+    /// Other warnings that the user should see before a node joins.
     pub notes: Vec<String>,
 }
 
-/// Versions of kubeadm's API, by the first minor version whose kubeadm can't read them.
+/// Removed kubeadm API versions, each with the first minor version that can't read it.
 const OLD_APIS: [(&str, u32); 2] = [("kubeadm.k8s.io/v1beta1", 22), ("kubeadm.k8s.io/v1beta2", 27)];
 
-/// The file of the authority for front proxies.
+/// The file name of the front-proxy CA certificate.
 const FRONT_PROXY_CA: &str = "front-proxy-ca.crt";
 
 impl Survey {
-    /// Why no machine can ever join by kubeadm, as a sentence.
+    /// Returns an error message if the cluster was not created by kubeadm, so that no node can join
+    /// it.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
         let system = systems::foreign(self);
@@ -129,29 +131,30 @@ impl Survey {
         }
     }
 
-    /// The version that machines must fit: as `kubeadm-config` writes it, unless another release
-    /// runs. `None` if that ConfigMap was not read.
+    /// Returns the Kubernetes version that new nodes must match: the one in `kubeadm-config`,
+    /// unless the API server runs a different release. Returns `None` if that ConfigMap was not
+    /// read.
     #[must_use]
     pub fn cluster_version(&self) -> Option<&str> {
         let written = &self.configuration.there()?.kubernetes_version;
         Some(if self.runs_other_release(written) { &self.version } else { written })
     }
 
-    /// Whether the API server says another release than `version`. Suffixes do not count.
+    /// Checks whether the API server runs a different release than `version`, ignoring suffixes.
     #[must_use]
     pub fn runs_other_release(&self, version: &str) -> bool {
         let Ok(running) = KubernetesVersion::parse(&self.version) else { return false };
         !KubernetesVersion::parse(version).is_ok_and(|version| version.is_same_release(&running))
     }
 
-    /// The API server's address in `cluster-info`, which kubeadm wrote for machines that join.
+    /// Returns the API server endpoint that kubeadm published in `cluster-info` for joining nodes.
     #[must_use]
     pub fn published_endpoint(&self) -> Option<String> {
         discovery::endpoint_of(&self.cluster_info)
     }
 
-    /// The endpoint in `kubeadm-config`. Where that has no port, kubeadm took the API server's,
-    /// which `cluster-info` shows.
+    /// Returns the endpoint in `kubeadm-config`. If it has no port, the port comes from
+    /// `cluster-info`, which shows the one that kubeadm used.
     #[must_use]
     pub fn endpoint(&self) -> Option<String> {
         let written = self.configuration.there()?;
@@ -159,8 +162,8 @@ impl Survey {
         self.published_endpoint().filter(is_bare).or_else(|| written.endpoint())
     }
 
-    /// Compares what is written with what runs. `has_pki`: control planes are wanted, so what they
-    /// must bring is said too.
+    /// Compares the stored configuration with the running cluster. If `has_pki` is set, the
+    /// prerequisites for new control-plane nodes are also reported.
     #[must_use]
     pub fn verdict(&self, has_pki: bool) -> Verdict {
         let mut verdict = Verdict::default();
@@ -191,8 +194,8 @@ impl Survey {
         verdict
     }
 
-    /// Why the files of a PKI, by name, are not those that the API servers run with: a copy from
-    /// before a rotation, for example.
+    /// Returns an error message if the PKI `files`, keyed by name, differ from those that the API
+    /// servers use, such as a copy from before a rotation.
     #[must_use]
     pub fn other_keys(&self, files: &BTreeMap<String, Vec<u8>>) -> Option<String> {
         let public = files.get("sa.pub").and_then(|pem| SubjectPublicKeyInfoDer::from_pem_slice(pem).ok());
@@ -206,7 +209,7 @@ impl Survey {
         Some(format!("its API servers run with another {name} than was brought in: copy the PKI of a control plane"))
     }
 
-    /// What keeps workers from joining, or from working, until somebody mends it in the cluster.
+    /// Adds a note for each cluster problem that prevents workers from joining or working.
     fn for_all_machines(&self, configuration: &ClusterConfiguration, notes: &mut Vec<String>) {
         if self.kubelet == Seen::Absent {
             notes.push("ConfigMap kubelet-config does not exist, and no machine joins without it: `kubeadm init phase upload-config kubelet --config FILE` on a control plane makes it".to_owned());
@@ -239,7 +242,7 @@ impl Survey {
         }
     }
 
-    /// The cluster's `KubeletConfiguration`; null if it was not read.
+    /// Returns the cluster's `KubeletConfiguration`, or null if it was not read.
     fn kubelet_fields(&self) -> Value {
         self.kubelet.there().and_then(|text| serde_saphyr::from_str(text).ok()).unwrap_or_default()
     }
@@ -259,10 +262,10 @@ impl Survey {
     }
 }
 
-/// The command that writes `kubeadm-config` anew.
+/// The command that rewrites `kubeadm-config`.
 const UPLOAD: &str = "`kubeadm init phase upload-config kubeadm --config FILE`";
 
-/// The name and the addresses of a Node.
+/// Returns the addresses and the name of a Node.
 fn marks(node: &Value) -> impl Iterator<Item = &str> {
     let addresses = node["status"]["addresses"].as_array().into_iter().flatten().map(|it| &it["address"]);
     addresses.chain([&node["metadata"]["name"]]).filter_map(Value::as_str)

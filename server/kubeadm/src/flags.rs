@@ -1,4 +1,4 @@
-//! The flags that kubeadm's files give to each program of a cluster.
+//! Access to the per-component flags in kubeadm configuration fields.
 
 use std::path::Path;
 
@@ -7,18 +7,18 @@ use serde_json::Value;
 
 use crate::config::{Arg, read_args};
 
-/// The place of the API server's settings, from `kubeadm:` on.
+/// The path of the API server's settings, relative to `kubeadm:`.
 pub(crate) const API_SERVER: &str = "cluster.apiServer";
-/// The same for the controller manager.
+/// The path of the controller manager's settings.
 pub(crate) const MANAGER: &str = "cluster.controllerManager";
-/// The same for the scheduler.
+/// The path of the scheduler's settings.
 pub(crate) const SCHEDULER: &str = "cluster.scheduler";
-/// The same for etcd on the control planes.
+/// The path of the stacked etcd settings.
 pub(crate) const ETCD: &str = "cluster.etcd.local";
-/// The same for the first control plane's kubelet, and for all others.
+/// The paths of the kubelet settings for the first control-plane node and for all other nodes.
 pub(crate) const KUBELETS: [&str; 2] = ["init.nodeRegistration", "join.nodeRegistration"];
 
-/// The value at a path such as `cluster.etcd.local`; null if there is none.
+/// Returns the value at a path such as `cluster.etcd.local`, or null if there is none.
 pub(crate) fn at<'a>(fields: &'a KubeadmFields, path: &str) -> &'a Value {
     let mut parts = path.split('.');
     let section = parts.next();
@@ -26,34 +26,34 @@ pub(crate) fn at<'a>(fields: &'a KubeadmFields, path: &str) -> &'a Value {
     parts.fold(tree.map_or(&Value::Null, |(_, tree)| tree), |tree, name| &tree[name])
 }
 
-/// The flags of one program, in the order written.
+/// The flags of one component, in their configured order.
 pub(crate) struct Flags {
-    /// Where they stand, from `kubeadm:` on.
+    /// The path of the flags field, relative to `kubeadm:`.
     pub(crate) path: String,
-    /// None if the field is malformed, which the schema's check reports.
+    /// The flags. Empty if the field is malformed, which schema validation reports.
     pub(crate) all: Vec<Arg>,
 }
 
 impl Flags {
-    /// `program` is one of this module's constants.
+    /// Reads the flags of a component. `program` is one of this module's path constants.
     pub(crate) fn of(fields: &KubeadmFields, program: &str) -> Self {
         let name = if KUBELETS.contains(&program) { "kubeletExtraArgs" } else { "extraArgs" };
         let path = format!("{program}.{name}");
         Self { all: read_args(at(fields, &path)).unwrap_or_default(), path }
     }
 
-    /// The value of a flag: the last one if it is given several times, `None` if that is empty.
+    /// Returns the last value of a flag, or `None` if the flag is absent or that value is empty.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.all.iter().rfind(|arg| arg.name == name).map(|arg| arg.value.as_str()).filter(|value| !value.is_empty())
     }
 
-    /// The path of a flag, from `kubeadm:` on.
+    /// Returns the path of a flag, relative to `kubeadm:`.
     pub(crate) fn path_of(&self, name: &str) -> String {
         format!("{}.{name}", self.path)
     }
 }
 
-/// Flags that name a file without which the program does not start.
+/// Flags that name a file that the component needs in order to start.
 const FILES: [(&str, &[&str]); 3] = [
     (
         API_SERVER,
@@ -77,17 +77,17 @@ const FILES: [(&str, &[&str]); 3] = [
     (SCHEDULER, &["config"]),
 ];
 
-/// A file that a program of the control planes reads when it starts.
+/// A file that a control-plane component reads at startup.
 pub(crate) struct NeededFile {
-    /// One of this module's constants.
+    /// The component, as one of this module's path constants.
     pub(crate) program: &'static str,
-    /// The flag's path, from `kubeadm:` on.
+    /// The path of the flag that names the file, relative to `kubeadm:`.
     pub(crate) flag: String,
-    /// As the program sees it.
+    /// The file's path inside the component's container.
     pub(crate) file: String,
 }
 
-/// The files that these fields name for the programs of the control planes.
+/// Returns the files that control-plane components need according to their flags.
 pub(crate) fn needed_files(fields: &KubeadmFields) -> Vec<NeededFile> {
     let mut all = Vec::new();
     for (program, names) in FILES {
@@ -98,8 +98,8 @@ pub(crate) fn needed_files(fields: &KubeadmFields) -> Vec<NeededFile> {
     all
 }
 
-/// The files that a control plane must bring, by their paths on the machine: those that
-/// flags name, and the client's of an external etcd.
+/// Returns the host paths of the files that must exist on a control-plane node: files named by
+/// flags, and the TLS files for external etcd.
 #[must_use]
 pub fn host_files(fields: &KubeadmFields) -> Vec<String> {
     let on_machine = |NeededFile { program, file, .. }| {
@@ -108,7 +108,8 @@ pub fn host_files(fields: &KubeadmFields) -> Vec<String> {
             let rest = Path::new(&file).strip_prefix(volume["mountPath"].as_str()?).ok()?.to_str()?;
             Some((rest.len(), format!("{}/{rest}", volume["hostPath"].as_str()?.trim_end_matches('/'))))
         });
-        // The innermost volume counts. kubeadm's own have the same path on both sides.
+        // The innermost volume wins. kubeadm's own volumes use the same path on the host and in the
+        // container.
         mounted.min().map_or(file.clone(), |(_, path)| path.trim_end_matches('/').to_owned())
     };
     let of_etcd = ["caFile", "certFile", "keyFile"].map(|name| fields.cluster["etcd"]["external"][name].as_str());

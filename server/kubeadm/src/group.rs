@@ -1,23 +1,23 @@
-//! The group a bootstrap token authenticates as, `system:bootstrappers:…`.
+//! The group that a bootstrap token authenticates as, `system:bootstrappers:…`.
 
 use std::fmt;
 
 pub use muster_cluster::Role;
 
-/// What every such group begins with.
+/// The prefix of every bootstrap group name.
 const PREFIX: &str = "system:bootstrappers:";
-/// Characters allowed after the prefix.
+/// The maximum number of characters after the prefix.
 const REST_MAX: usize = 256;
 
-/// The group that kubeadm gives its own tokens: it may read `kubeadm-certs` and is approved
-/// automatically.
+/// kubeadm's default group for bootstrap tokens. It can read `kubeadm-certs`, and its CSRs are
+/// approved automatically.
 pub const KUBEADM_DEFAULT: &str = "system:bootstrappers:kubeadm:default-node-token";
 
 /// A group name that the API server accepts: `\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\z`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BootstrapGroup(String);
 
-/// Why a text is no bootstrap group.
+/// An error parsing a bootstrap group name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
     /// The prefix is missing.
@@ -44,18 +44,18 @@ impl BootstrapGroup {
         }
     }
 
-    /// The group of Muster's own tokens, `system:bootstrappers:muster:<cluster>:<role>`. It may do
-    /// exactly what `rbac` binds it to.
+    /// Returns the group for Muster's tokens, `system:bootstrappers:muster:<cluster>:<role>`. The
+    /// `rbac` module defines its permissions.
     pub fn of_muster(cluster: &str, role: Role) -> Result<Self, GroupError> {
         Self::parse(&format!("{PREFIX}muster:{cluster}:{role}"))
     }
 
-    /// The group of kubeadm's own tokens.
+    /// Returns kubeadm's default group for bootstrap tokens.
     pub fn of_kubeadm() -> Self {
         Self(KUBEADM_DEFAULT.to_owned())
     }
 
-    /// The name.
+    /// Returns the group name.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn musters_groups_name_cluster_and_role() {
+    fn muster_group_name_includes_cluster_and_role() {
         let group = BootstrapGroup::of_muster("prod", Role::Worker).unwrap();
         assert_eq!(group.as_str(), "system:bootstrappers:muster:prod:worker");
         let group = BootstrapGroup::of_muster("prod", Role::ControlPlane).unwrap();
@@ -80,12 +80,12 @@ mod tests {
     }
 
     #[test]
-    fn kubeadms_group_is_of_the_form() {
+    fn kubeadm_default_group_is_valid() {
         assert_eq!(BootstrapGroup::parse(KUBEADM_DEFAULT).unwrap(), BootstrapGroup::of_kubeadm());
     }
 
     #[test]
-    fn names_that_the_api_server_refuses_are_refused() {
+    fn invalid_group_names_are_rejected() {
         for text in [
             "system:masters",
             "system:bootstrappers",

@@ -1,4 +1,4 @@
-//! The plain `kubeadm join` line, for machines without an agent.
+//! Builds a plain `kubeadm join` command for machines without an agent.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,51 +9,52 @@ use super::certificate_key::CertificateKey;
 use super::endpoint::Endpoint;
 use super::token::BootstrapToken;
 
-/// What a join line says.
+/// The parameters of a `kubeadm join` command.
 #[derive(Debug, Clone, Copy)]
 pub struct JoinCommand<'a> {
-    /// How the machine finds the cluster.
+    /// The cluster discovery method.
     pub discovery: By<'a>,
-    /// The token; for discovery by token, one with both usages.
+    /// The bootstrap token. Token discovery requires both usages.
     pub token: &'a BootstrapToken,
-    /// `Some` for a control plane, with the key of a current `kubeadm-certs`.
+    /// The certificate key of the current `kubeadm-certs` for a control-plane node, or `None` for a
+    /// worker.
     pub control_plane: Option<&'a CertificateKey>,
-    /// The port that a control plane's own API server listens on, if it is not kubeadm's.
+    /// The bind port of a control-plane node's API server, if it is not kubeadm's default.
     pub api_port: Option<u16>,
-    /// The Node that the machine is to be; otherwise it takes its host name.
+    /// The Node name. Defaults to the machine's host name.
     pub node_name: Option<&'a str>,
 }
 
-/// How the joining machine finds the cluster and knows its CA.
+/// The method by which a joining machine discovers the cluster and verifies its CA.
 #[derive(Debug, Clone, Copy)]
 pub enum By<'a> {
-    /// By `cluster-info` at the endpoint, which everybody may read.
+    /// Token discovery through the public `cluster-info` ConfigMap.
     Token {
-        /// The API server.
+        /// The API server endpoint.
         endpoint: &'a Endpoint,
-        /// The CA's pins, one for each certificate of its bundle; any match is enough.
+        /// The CA verification: one pin for each certificate in the CA bundle. One match is
+        /// sufficient.
         trust: Trust<'a>,
     },
-    /// By a discovery file that is fetched.
+    /// Discovery through a file downloaded over HTTPS.
     Https(Https<'a>),
 }
 
-/// How the joining machine knows the cluster's CA when it discovers by token.
+/// The CA verification mode for token discovery.
 #[derive(Debug, Clone, Copy)]
 pub enum Trust<'a> {
-    /// By pin.
+    /// Verify the CA against public key pins.
     Pins(&'a [Pin]),
-    /// No verification: any server at the endpoint is trusted. Only if an operator has asked for it
-    /// explicitly.
+    /// Trust any server at the endpoint. Used only if the user explicitly requests it.
     Unverified,
 }
 
-/// A discovery file at a URL.
+/// The location of a discovery file that is served over HTTPS.
 #[derive(Debug, Clone, Copy)]
 pub struct Https<'a> {
-    /// `https://HOST:PORT/…`, without characters that are special to a shell.
+    /// The URL, `https://HOST:PORT/…`. It must not contain shell metacharacters.
     pub url: &'a str,
-    /// The root certificate in PEM that the machine's own trust store does not have.
+    /// The server's root certificate in PEM, if it is not in the machine's trust store.
     pub root: Option<&'a str>,
     /// Whether the token goes into the URL's userinfo; the downloaded file then contains it too.
     /// Go, and so kubeadm, sends userinfo as an `Authorization` header and omits the password from
@@ -61,13 +62,14 @@ pub struct Https<'a> {
     pub embedded: bool,
 }
 
-/// A join line needs at least one pin, unless the operator has explicitly turned verification off.
+/// The error returned when token discovery has no CA pin and verification was not explicitly
+/// disabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a join line without a CA pin would trust anyone at the endpoint")]
 pub struct NoPins;
 
 impl JoinCommand<'_> {
-    /// The line, ready to paste into a shell, without a line end.
+    /// Renders the command for pasting into a shell, without a trailing newline.
     pub fn render(&self) -> Result<SecretText, NoPins> {
         let mut line = match self.discovery {
             By::Token { endpoint, trust } => self.by_token(endpoint, trust)?,
@@ -101,9 +103,9 @@ impl JoinCommand<'_> {
         Ok(line)
     }
 
-    /// kubeadm verifies the file's HTTPS server only with the machine's trust store, to which Go
-    /// adds the file named by `SSL_CERT_FILE`. The line creates that file for this one call, and
-    /// works in any POSIX shell.
+    /// Renders a POSIX shell command for discovery over HTTPS. kubeadm verifies the server only
+    /// against the system trust store, to which Go adds the file named by `SSL_CERT_FILE`. The
+    /// command therefore writes the root certificate to a temporary file.
     fn by_https(&self, https: Https<'_>) -> String {
         let trusted = https.root.map(|root| {
             let root = STANDARD.encode(root);
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bundle_gives_the_line_that_kubeadm_prints() {
+    fn command_for_ca_bundle_matches_kubeadm_output() {
         let mut bundle = vectors::bytes("cluster-rsa/pki/ca.crt");
         bundle.extend(vectors::bytes("ca/openssl/root.crt"));
         let line = JoinCommand {
@@ -151,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_control_planes_line_has_kubeadms_form() {
+    fn control_plane_command_matches_kubeadm_format() {
         let expected = vectors::text("transcripts/ok-token-create-print-join-command-cp.out");
         let words: Vec<&str> = expected.split_whitespace().collect();
         let line = JoinCommand {
@@ -167,14 +169,14 @@ mod tests {
         let line = line.render().unwrap();
         let found: Vec<&str> = line.expose().split_whitespace().collect();
         assert_eq!(found.len(), words.len());
-        // Everything but the pin, whose certificate is not among the vectors.
+        // Skip the pin, because its certificate is not among the test vectors.
         for index in (0..words.len()).filter(|index| *index != 6) {
             assert_eq!(found[index], words[index]);
         }
     }
 
     #[test]
-    fn no_pin_is_an_error_unless_written_out() {
+    fn missing_pin_is_error_unless_verification_is_disabled() {
         let endpoint = "k8s.prod:6443".parse().unwrap();
         let token = token("abcdef.0123456789abcdef");
         let line = |trust| {
@@ -201,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_by_https_names_the_file_and_the_token_apart_or_the_token_in_the_urls_user_part() {
+    fn https_command_passes_token_as_flag_or_url_userinfo() {
         let key = CertificateKey::parse(&"0".repeat(64)).unwrap();
         assert_eq!(
             by_https(None, false, Some(&key)),
@@ -219,10 +221,10 @@ mod tests {
     }
 
     #[test]
-    fn the_root_that_a_line_brings_is_what_a_posix_shell_gives_to_kubeadm() {
+    fn https_command_passes_root_certificate_through_posix_shell() {
         let root = vectors::text("cluster-rsa/pki/ca.crt");
         let line = by_https(Some(&root), false, None);
-        // The shell's own work is real; kubeadm is a function that shows what it was given.
+        // Use a real shell, with kubeadm stubbed by a function that prints its input.
         let script = format!("kubeadm() {{ cat \"$SSL_CERT_FILE\"; rm \"$SSL_CERT_FILE\"; echo \"$@\"; }}\n{line}");
         let shell = std::process::Command::new("sh").arg("-c").arg(script).output().unwrap();
         let expected =

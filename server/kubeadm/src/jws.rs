@@ -1,8 +1,7 @@
-//! The signature of `cluster-info` with a bootstrap token: a JWS in compact form with its payload
-//! detached.
+//! Signs `cluster-info` with a bootstrap token, as a compact JWS with a detached payload.
 //!
-//! A joining kubeadm recomputes the signature and compares the two texts, so every byte of the
-//! header must be what go-jose writes. The key is the token's *secret* alone.
+//! A joining kubeadm recomputes the signature and compares the strings, so the header must match
+//! go-jose's output byte for byte. The key is only the token's *secret* part.
 
 use aws_lc_rs::hmac;
 use base64::Engine as _;
@@ -11,7 +10,7 @@ use subtle::ConstantTimeEq as _;
 
 use super::token::BootstrapToken;
 
-/// Signs `content` with HMAC-SHA-256: `header..signature`.
+/// Signs `content` with HMAC-SHA-256 and returns the JWS as `header..signature`.
 pub fn sign_detached(content: &str, token: &BootstrapToken) -> String {
     let header = URL_SAFE_NO_PAD.encode(format!(r#"{{"alg":"HS256","kid":"{}"}}"#, token.id()));
     let signed = format!("{header}.{}", URL_SAFE_NO_PAD.encode(content));
@@ -20,14 +19,14 @@ pub fn sign_detached(content: &str, token: &BootstrapToken) -> String {
     format!("{header}..{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
-/// Whether `signature` is what `sign_detached` gives; takes the same time for every wrong one of
-/// the right length.
+/// Checks whether `signature` equals the output of `sign_detached`. The comparison takes constant
+/// time for signatures of the correct length.
 pub fn verify_detached(signature: &str, content: &str, token: &BootstrapToken) -> bool {
     let expected = sign_detached(content, token);
     expected.as_bytes().ct_eq(signature.as_bytes()).into()
 }
 
-/// The key of a token's signature in the data of `cluster-info`.
+/// Returns the `cluster-info` data key that holds a token's signature.
 pub fn data_key(token_id: &str) -> String {
     format!("jws-kubeconfig-{token_id}")
 }
@@ -38,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signatures_equal_those_of_the_bootstrap_signer() {
+    fn signatures_match_kubernetes_bootstrap_signer() {
         let data = &vectors::json("cluster-rsa/cm-cluster-info.json")["data"];
         let content = data["kubeconfig"].as_str().unwrap();
         for (id, secret) in
@@ -52,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn another_content_secret_or_id_does_not_verify() {
+    fn verification_fails_for_different_content_secret_or_id() {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let signature = sign_detached("content", &token);
         assert!(!verify_detached(&signature, "content ", &token));

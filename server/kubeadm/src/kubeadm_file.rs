@@ -11,40 +11,43 @@ use crate::{
     version::{KubernetesVersion, VersionError},
 };
 
-/// What a kubeadm file says about a cluster.
+/// The result of converting a kubeadm configuration file.
 #[derive(Debug)]
 pub struct FromKubeadm {
-    /// The cluster, with a pool for each role.
+    /// The cluster spec, with one pool for each role.
     pub spec: ClusterSpec,
-    /// The fields that were left out, each with the reason. Their values are not included: some are
-    /// tokens and keys.
+    /// The fields that were dropped, each with the reason. Their values are omitted, because some
+    /// are tokens and keys.
     pub left_out: Vec<String>,
-    /// What is still wrong or in doubt in the spec, each with its field.
+    /// The remaining errors and warnings about the spec, each with its field.
     pub warnings: Vec<String>,
 }
 
-/// Why nothing can be made of a file.
+/// An error converting a kubeadm configuration file.
 #[derive(Debug, thiserror::Error)]
 pub enum KubeadmFileError {
-    /// Not YAML. Where it breaks is not shown: a token may stand there.
+    /// The document with this 1-based number is not YAML with a `kind`. The offending text is
+    /// omitted, because it may contain a token.
     #[error(
         "document {0} of it can't be read as YAML with a `kind`: look for tabs, a key that stands twice, a missing `---`, and lines of a shell or a template"
     )]
     Yaml(usize),
-    /// Without it there is no version and no endpoint.
+    /// The file has no `ClusterConfiguration`, which holds the version and the endpoint.
     #[error(
         "it has no ClusterConfiguration; a cluster's own is printed by: kubectl -n kube-system get configmap kubeadm-config -o jsonpath='{{.data.ClusterConfiguration}}'"
     )]
     NoCluster,
-    /// kubeadm would take its own, which is not known here.
+    /// `kubernetesVersion` is not set. kubeadm would use its own default, which Muster can't
+    /// determine.
     #[error("its ClusterConfiguration names no version: add kubernetesVersion, the one that the cluster is to have")]
     NoVersion,
-    /// The version decides which fields there are.
+    /// `kubernetesVersion` is invalid. The version determines which fields exist.
     #[error("kubernetesVersion: {0}; write the one that the cluster is to have")]
     Version(#[from] VersionError),
 }
 
-/// Whether a file is one of kubeadm's, or a ConfigMap with one in it, by each `apiVersion`.
+/// Checks the `apiVersion` lines to detect whether `text` is a kubeadm configuration file or a
+/// ConfigMap that contains one.
 #[must_use]
 pub fn is_kubeadm_file(text: &str) -> bool {
     let has = |group: &str| {
@@ -55,10 +58,11 @@ pub fn is_kubeadm_file(text: &str) -> bool {
     has("kubeadm.k8s.io/") && !has("muster")
 }
 
-/// Reads the documents of a kubeadm file.
+/// Converts the documents of a kubeadm configuration file into a cluster spec.
 ///
 /// # Errors
-/// [`KubeadmFileError`]
+/// Returns a [`KubeadmFileError`] if a document is not valid YAML, or if there is no
+/// `ClusterConfiguration` with a valid `kubernetesVersion`.
 pub fn read(text: &str) -> Result<FromKubeadm, KubeadmFileError> {
     let (mut fields, mut left_out) = (KubeadmFields::default(), Vec::new());
     let mut configuration = None;
@@ -106,11 +110,11 @@ pub fn read(text: &str) -> Result<FromKubeadm, KubeadmFileError> {
     spec.kubernetes.dns_domain = networking.dns_domain;
     spec.kubeadm = fitting(fields, &version, &together::known(&spec), &mut left_out);
     if external_etcd_files(&spec.kubeadm).is_some() {
-        // `kubeadm-certs` would have to hold them, and Muster does not have them.
+        // `kubeadm-certs` would have to hold the etcd client files, which Muster does not have.
         let control_planes = spec.pools.iter_mut().filter(|pool| pool.role == Role::ControlPlane);
         control_planes.for_each(|pool| pool.certificates = Certificates::Direct);
     }
-    // The caller may still give it a name, and says what to do without an endpoint.
+    // The caller may still set the name, and reports a missing endpoint itself.
     let is_open =
         |field: &str| field == "metadata.name" || field.ends_with("endpoint") && spec.endpoint_host().is_empty();
     let mut faults = cluster_spec::faults(&spec);
@@ -123,8 +127,8 @@ fn tree_of(document: &str) -> Option<Value> {
     serde_saphyr::from_str_with_options(document, serde_saphyr::options! { with_snippet: false }).ok()
 }
 
-/// The configurations inside of a ConfigMap or a list of them, as kubectl prints those of a
-/// cluster. Any other document stays as it is.
+/// Extracts the configurations from a ConfigMap or a list of ConfigMaps, as printed by kubectl. Any
+/// other document is returned unchanged.
 fn unpacked(document: String) -> Vec<String> {
     let tree = tree_of(&document).unwrap_or_default();
     let maps = tree["items"].as_array().map_or(std::slice::from_ref(&tree), Vec::as_slice);
@@ -134,12 +138,12 @@ fn unpacked(document: String) -> Vec<String> {
     if inside.is_empty() { vec![document] } else { inside }
 }
 
-/// Three dashes, perhaps with a comment after them.
+/// Checks whether a line is the YAML document separator `---`, optionally followed by a comment.
 fn is_separator(line: &str) -> bool {
     line.strip_prefix("---").map(str::trim).is_some_and(|rest| rest.is_empty() || rest.starts_with('#'))
 }
 
-/// Documents are separated by lines of three dashes.
+/// Splits YAML text into documents, dropping the empty ones.
 fn documents(text: &str) -> Vec<String> {
     let mut documents = vec![String::new()];
     for line in text.trim_start_matches('\u{feff}').lines() {
@@ -153,11 +157,12 @@ fn documents(text: &str) -> Vec<String> {
     documents
 }
 
-/// A pool for each role. The machine that the file was for is a node known by name.
+/// Creates one pool for each role. The node that the file was written for becomes a named node of
+/// the control-plane pool.
 fn pools(fields: &mut KubeadmFields, left_out: &mut Vec<String>) -> Vec<Pool> {
     let name = take(&mut fields.init, "/nodeRegistration/name").filter(|name| !name.is_empty());
     let name = name.and_then(|name| {
-        // kubeadm lowers it too.
+        // kubeadm also converts the name to lower case.
         let name = NodeName::parse(&name.to_ascii_lowercase());
         name.map_err(|_| left_out.push("init.nodeRegistration.name: it is no DNS name".to_owned())).ok()
     });
@@ -173,7 +178,7 @@ fn pools(fields: &mut KubeadmFields, left_out: &mut Vec<String>) -> Vec<Pool> {
     pools
 }
 
-/// Takes a field away, and gives its text.
+/// Removes the field at a JSON pointer and returns its value if it is a string.
 fn take(tree: &mut Value, pointer: &str) -> Option<String> {
     let (parent, name) = pointer.rsplit_once('/')?;
     let value = tree.pointer_mut(parent)?.as_object_mut()?.remove(name)?;
@@ -222,7 +227,7 @@ fn remove(tree: &mut Value, path: &str) {
             Some(Value::Object(fields)) => fields.remove(name).is_some(),
             Some(Value::Array(items)) => {
                 let before = items.len();
-                // Arguments are called by their name.
+                // Arguments in a list are addressed by name.
                 items.retain(|item| item["name"] != name);
                 items.len() < before
             }
@@ -287,7 +292,7 @@ kind: Other
 ";
 
     #[test]
-    fn a_kubeadm_file_becomes_a_cluster_file_that_can_be_applied() {
+    fn kubeadm_file_converts_to_valid_cluster_spec() {
         assert!(is_kubeadm_file(FILE) && !is_kubeadm_file("apiVersion: muster/v1\nkind: Cluster\n"));
         let FromKubeadm { spec, left_out, .. } = read(FILE).unwrap();
         assert_eq!(faults(&spec), []);
@@ -313,7 +318,7 @@ kind: Other
     }
 
     #[test]
-    fn what_is_left_out_takes_nothing_else_with_it() {
+    fn dropping_invalid_flags_keeps_sibling_fields() {
         let flag = |name: &str| json!({ "name": name, "value": "a" });
         let registration =
             |args: Value| json!({ "nodeRegistration": { "criSocket": "unix:///a", "kubeletExtraArgs": args } });
@@ -327,7 +332,7 @@ kind: Other
     }
 
     #[test]
-    fn a_file_with_an_etcd_outside_of_the_cluster_can_be_applied_too() {
+    fn file_with_external_etcd_converts_to_valid_spec() {
         let etcd =
             "etcd: { external: { endpoints: [\"https://192.0.2.31:2379\"], caFile: /etc/etcd/ca.crt } }\napiServer:";
         let FromKubeadm { spec, .. } = read(&FILE.replace("apiServer:", etcd)).unwrap();
@@ -336,7 +341,7 @@ kind: Other
     }
 
     #[test]
-    fn what_is_no_whole_kubeadm_file_is_refused_without_showing_it() {
+    fn invalid_file_is_rejected_without_quoting_content() {
         let without = FILE.replace("kind: ClusterConfiguration", "kind: Other");
         assert!(matches!(read(&without), Err(KubeadmFileError::NoCluster)));
         assert!(matches!(read(&FILE.replace("v1.36.2", "stable-1")), Err(KubeadmFileError::Version(_))));
@@ -345,12 +350,12 @@ kind: Other
     }
 
     #[test]
-    fn documents_may_be_parted_by_dashes_with_a_comment() {
+    fn document_separator_may_have_trailing_comment() {
         assert_eq!(documents("a: 1\n--- # the kubelet's\nb: 2\n---\n# nothing\n--- \nc: ---\n").len(), 3);
     }
 
     #[test]
-    fn a_flag_with_a_secret_is_left_out_and_named() {
+    fn flag_with_secret_is_dropped_and_reported() {
         let flags = "extraArgs: [{ name: oidc-client-secret, value: hunter2 }, { name: v, value: \"2\" }], certSANs";
         let FromKubeadm { spec, left_out, .. } = read(&FILE.replace("certSANs", flags)).unwrap();
         assert_eq!(spec.kubeadm.cluster["apiServer"]["extraArgs"], json!([{ "name": "v", "value": "2" }]));

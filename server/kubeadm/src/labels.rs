@@ -1,9 +1,9 @@
-//! What Kubernetes takes for a key and a value of a label or taint.
+//! Validates the keys and values of Kubernetes labels and taints.
 
-/// Longest name, and longest value.
+/// The maximum length of a label name or value.
 const WORD_MAX: usize = 63;
 
-/// Whether it is a key of a label or taint: a name, with a DNS prefix or without.
+/// Checks whether `text` is a valid label or taint key: a name with an optional DNS prefix.
 #[must_use]
 pub fn is_key(text: &str) -> bool {
     match text.rsplit_once('/') {
@@ -12,7 +12,7 @@ pub fn is_key(text: &str) -> bool {
     }
 }
 
-/// Whether it is a value of a label or taint.
+/// Checks whether `text` is a valid label or taint value.
 #[must_use]
 pub fn is_value(text: &str) -> bool {
     text.is_empty() || is_word(text)

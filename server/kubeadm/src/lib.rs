@@ -1,18 +1,24 @@
-//! What stock kubeadm reads and writes, as pure functions: no I/O, no clock (time is passed in),
-//! and randomness only in functions called `generate…`. Errors that can be found before kubeadm
-//! runs are reported here, with path and reason, so that no machine boots with a configuration that
-//! cannot work.
+//! The file formats and Kubernetes objects that stock kubeadm reads and writes.
 //!
-//! In reading order: the small values (`token`, `group`, `certificate_key`, `pin`, `endpoint`,
-//! `version`, `labels`), the objects made of them (`token_secret`, `certs_secret`, `discovery`,
-//! `jws`, `rbac`, `link_rbac`), the configuration files (`config`, `cluster_spec`, `spec_secrets`
-//! and `subnets` for what an operator may write, `together` and `one_node` for values that do not
-//! fit each other, `cluster_configuration` and `existing` for what a cluster has of its own), the
-//! way back from a file that people have (`kubeadm_file`), and the plain line for machines without
-//! an agent (`join_command`). Beside kubeadm: what else a cluster is given (`manifests`,
-//! `operator_rbac`).
+//! This crate renders kubeadm configuration and validates cluster specs. It reports errors with
+//! field path and reason before kubeadm runs, so that no machine boots with a configuration that
+//! cannot work. Its functions are pure: they do no I/O and take the time as an argument, and only
+//! those named `generate…` use randomness. It neither runs kubeadm (the agent does that) nor calls
+//! an API server.
 //!
-//! Deliberately absent: running kubeadm (the agent does that), and talking to an API server.
+//! # Modules
+//!
+//! - Basic values: `token`, `group`, `certificate_key`, `pin`, `endpoint`, `version` and `labels`.
+//! - Kubernetes objects built from them: `token_secret`, `certs_secret`, `discovery`, `jws`, `rbac`
+//!   and `link_rbac`.
+//! - Configuration files: `config` renders them, and `kubeadm_file` converts an existing one into a
+//!   cluster spec.
+//! - Spec validation: `cluster_spec`, `spec_secrets` and `subnets` check individual fields.
+//!   `together` and `one_node` check for conflicting and node-specific values.
+//! - Existing clusters: `cluster_configuration` parses their stored configuration, and `existing`
+//!   checks whether they can be imported.
+//! - `join_command` builds a plain `kubeadm join` command for machines without an agent.
+//! - `manifests` and `operator_rbac` cover the other objects that Muster applies to a cluster.
 
 pub mod certificate_key;
 pub mod certs_secret;

@@ -1,15 +1,17 @@
-//! Manifests for the rights of the leader's link in a cluster. They are granted to one group, which
-//! the leader's short-lived certificates belong to.
+//! RBAC manifests for the link, the leader's connection to a cluster's API. The permissions are
+//! granted to one group, which the leader's short-lived certificates belong to.
 //!
-//! The link may read and patch Nodes, read certificate requests and approve those of kubelets, and
-//! read `kubeadm-config`. It lists and evicts Pods for drains, and reads Leases and EndpointSlices for
-//! conditions. In `kube-public` it may read `cluster-info`, to see which tokens are
-//! signed, and revoke public access to it. It cannot read any Secret. It creates, replaces and
-//! deletes bootstrap tokens and `kubeadm-certs` by name. RBAC cannot restrict `create`, or names
-//! that are not known in advance. So an admission policy limits the link to bootstrap tokens of
-//! this cluster's own groups, tokens without usages, and `kubeadm-certs`. Before Kubernetes 1.30
-//! there are no admission policies, and nothing limits these writes. In a cluster
-//! that Muster made it may also delete kubeadm's two bindings that approve certificates.
+//! The link may read and patch Nodes, read CSRs and approve those of kubelets, and read
+//! `kubeadm-config`. It lists and evicts Pods for drains, and reads Leases and EndpointSlices for
+//! conditions. In `kube-public` it may read `cluster-info`, to see which tokens are signed, and
+//! revoke public access to it. In a cluster that Muster created, it may also delete kubeadm's two
+//! CSR auto-approval bindings.
+//!
+//! The link cannot read any Secret, but it creates, replaces and deletes bootstrap tokens and
+//! `kubeadm-certs` by name. RBAC cannot restrict `create`, or names that are not known in advance.
+//! An admission policy therefore limits the link to bootstrap tokens of this cluster's own groups,
+//! tokens without usages, and `kubeadm-certs`. Before Kubernetes 1.30 there are no admission
+//! policies, so these writes are unrestricted.
 
 use std::str::FromStr;
 
@@ -24,26 +26,28 @@ use super::rbac::KUBEADMS_APPROVALS;
 use super::token_secret::NAMESPACE;
 use super::version::KubernetesVersion;
 
-/// The group of the link's certificates.
+/// The Kubernetes group in the client certificates of the leader's link.
 pub const GROUP: &str = "muster:link";
-/// Name of every RBAC object here.
+/// The name of every RBAC object in this module.
 const NAME: &str = "muster:link";
-/// Name of the admission policy and its binding; a colon is allowed in RBAC only.
+/// The name of the admission policy and its binding. It has no colon, because only RBAC objects
+/// allow one.
 const POLICY: &str = "muster-link";
 const RBAC: &str = "rbac.authorization.k8s.io";
-/// From this minor on ValidatingAdmissionPolicy is generally available.
+/// The first Kubernetes minor version in which ValidatingAdmissionPolicy is generally available.
 const POLICIES_MINOR: u32 = 30;
 
-/// Whether that version has admission policies, which limit the link to its own Secrets.
+/// Checks whether a Kubernetes version supports admission policies, which limit the link to its own
+/// Secrets.
 #[must_use]
 pub fn is_possible(version: &KubernetesVersion) -> bool {
     version.minor() >= POLICIES_MINOR
 }
 
-/// Who the link is, for the API server.
+/// The RBAC subject that the link authenticates as.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// A member of a group: the link of a cluster that Muster made is one of [`GROUP`].
+    /// A group. In a cluster that Muster created, the link belongs to [`GROUP`].
     Group(String),
     /// A user.
     User(String),
@@ -51,7 +55,7 @@ pub enum Subject {
     ServiceAccount(String, String),
 }
 
-/// The subject can't be named in a policy.
+/// The error returned when a subject is malformed or can't be used in the admission policy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is no user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME of letters, digits and any of . : @ / _ -, and none of the system's"
@@ -66,7 +70,7 @@ impl FromStr for Subject {
         // The name goes into a quoted string in the policy's CEL expression.
         let is_plain = |name: &str| {
             let plain = |c: char| c.is_ascii_alphanumeric() || ".:@/_-".contains(c);
-            // `system:` names are shared by everybody, or belong to the cluster itself.
+            // `system:` names are shared by all users or reserved for the cluster.
             !name.is_empty() && !name.starts_with("system:") && name.chars().all(plain)
         };
         let (kind, name) = text.split_once(':').filter(|(_, name)| is_plain(name)).ok_or_else(bad)?;
@@ -96,7 +100,7 @@ impl Subject {
         }
     }
 
-    /// The CEL expression that matches requests of this subject.
+    /// Returns the CEL expression that matches this subject's requests.
     fn condition(&self) -> String {
         match self {
             Self::Group(name) => format!("'{name}' in request.userInfo.groups"),
@@ -108,11 +112,11 @@ impl Subject {
     }
 }
 
-/// The objects for the named cluster, to be applied after `kubeadm init`. Set `policies` if
-/// the API server has admission policies.
+/// Returns the link's RBAC objects for a cluster, to be applied after `kubeadm init`. Set
+/// `policies` if the API server supports admission policies.
 ///
 /// # Errors
-/// If the name of the cluster makes no group.
+/// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
 pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> {
     let takes_away = json!({
         "apiGroups": [RBAC],
@@ -123,11 +127,11 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
     Ok(with_rule(objects_of(cluster, policies, &Subject::of_link())?, takes_away))
 }
 
-/// The same objects for the user of a kubeconfig, who may also read roles and bindings to check
-/// those of Muster's bootstrap groups.
+/// Returns the link's RBAC objects for the subject of an imported kubeconfig. That subject may also
+/// read roles and bindings, to check those of Muster's bootstrap groups.
 ///
 /// # Errors
-/// If the name of the cluster makes no group.
+/// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
 pub fn objects_for(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
     let looks =
         json!({ "apiGroups": [RBAC], "resources": ["clusterrolebindings", "rolebindings", "roles"], "verbs": ["get"] });
@@ -146,7 +150,7 @@ fn with_rule(mut objects: Vec<Value>, rule: Value) -> Vec<Value> {
 fn objects_of(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
     let public = json!({ "name": NAME, "namespace": CLUSTER_INFO_NAMESPACE });
     let mut objects = if policies { vec![policy(cluster, subject)?, policy_binding()] } else { Vec::new() };
-    // The policy comes before the rights that it limits.
+    // Apply the policy before the permissions that it limits.
     objects.extend(system_rights(subject));
     objects.extend([
         cluster_role(),
@@ -226,8 +230,8 @@ fn binding(kind: &str, role: &str, metadata: Value, subject: &Subject) -> Value 
     })
 }
 
-/// Depending on its version, the API server passes `data` to a policy as base64 text or as bytes.
-/// The policy accepts both.
+/// Builds the admission policy that restricts the link's Secret writes. Depending on its version,
+/// the API server passes `data` to a policy as base64 or as bytes, so the policy accepts both.
 fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
     let mut groups = Vec::new();
     for role in [Role::Worker, Role::ControlPlane] {
@@ -299,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn no_secret_can_be_seen_and_nothing_is_allowed_by_a_star() {
+    fn rules_have_no_secret_reads_or_wildcards() {
         for (resources, verbs, _) in rules() {
             assert!(!resources.contains('*') && !verbs.contains(&"*".to_owned()));
             let sees = verbs.iter().any(|verb| ["get", "list", "watch"].contains(&verb.as_str()));
@@ -308,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn the_user_of_a_kubeconfig_is_held_to_the_same_and_may_look_at_bindings() {
+    fn custom_subject_gets_same_policy_and_can_read_bindings() {
         for (text, condition) in [
             ("group:ops", "'ops' in request.userInfo.groups"),
             ("user:muster@example.com", "request.userInfo.username == 'muster@example.com'"),
@@ -342,13 +346,13 @@ mod tests {
     }
 
     #[test]
-    fn without_policies_there_is_only_rbac() {
+    fn only_rbac_objects_are_generated_without_policies() {
         let objects = objects("prod", false).unwrap();
         assert!(objects.iter().all(|object| object["apiVersion"] == "rbac.authorization.k8s.io/v1"));
     }
 
     #[test]
-    fn of_config_maps_it_reads_those_that_name_the_endpoint_alone() {
+    fn link_reads_only_kubeadm_config_and_cluster_info() {
         let maps: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "configmaps").collect();
         let reads = |name: &str| ("configmaps".to_owned(), vec!["get".to_owned()], vec![name.to_owned()]);
         assert_eq!(maps, ["kubeadm-config", "cluster-info"].map(reads));
@@ -359,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_touched_only_where_a_policy_holds_the_link_to_its_own() {
+    fn admission_policy_comes_first_and_requires_1_30() {
         let is_possible = |version| is_possible(&KubernetesVersion::parse(version).unwrap());
         assert!(is_possible("v1.36.2") && is_possible("v1.30.0") && !is_possible("v1.29.4"));
         let objects = objects("prod", true).unwrap();
@@ -368,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn drains_and_probes_get_only_the_verbs_that_they_use() {
+    fn drain_and_probe_rules_grant_minimal_verbs() {
         for (resource, verb) in
             [("pods", "list"), ("pods/eviction", "create"), ("leases", "get"), ("endpointslices", "list")]
         {
@@ -378,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn kubelets_signers_are_the_only_ones_it_approves_for() {
+    fn link_approves_only_kubelet_signers() {
         let signers: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "signers").collect();
         let [(_, verbs, names)] = signers.as_slice() else { panic!("{signers:?}") };
         assert_eq!(verbs, &["approve"]);
@@ -386,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_expects_the_groups_that_tokens_are_given() {
+    fn bootstrap_group_names_match_state_machine() {
         for (role, state) in [
             (Role::Worker, muster_state::record::Role::Worker),
             (Role::ControlPlane, muster_state::record::Role::ControlPlane),

@@ -1,6 +1,6 @@
-//! A cluster's manifests: Kubernetes objects from an operator's files, such as a network plugin.
+//! User-supplied Kubernetes manifests for a cluster, such as a network plugin.
 //!
-//! They may hold Secrets. So no error quotes them, and [`Objects`] can't be printed.
+//! They may contain Secrets, so errors never quote them and [`Objects`] can't be printed.
 
 use std::io::{self, Read as _, Write as _};
 
@@ -9,22 +9,25 @@ use muster_secrets::seal::SECRET_BYTES_MAX;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-/// All files of a cluster together, in bytes. They must fit one message to a server, of 4 MiB.
+/// The maximum total size of a cluster's manifest files, in bytes. They must fit in one 4 MiB
+/// message to a server.
 pub const FILES_BYTES_MAX: usize = 3 << 20;
-/// Their objects as JSON, in bytes. Bounds the memory that unpacking takes.
+/// The maximum size of the objects as JSON, in bytes. It bounds the memory used for decompression.
 const JSON_BYTES_MAX: usize = 2 << 20;
 
 const ADVICE: &str = "keep the network plugin here, and apply the rest with kubectl";
 
-/// Kubernetes objects, in the order of their files. Each has `apiVersion`, `kind` and a name.
+/// Kubernetes objects in file order. Each has an `apiVersion`, a `kind` and a name.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Objects(Vec<Value>);
 
 impl Objects {
-    /// Reads files, each given as its name and its YAML or JSON. Lists are replaced by their items.
+    /// Parses manifest files, each given as its name and its YAML or JSON content. Lists are
+    /// flattened into their items.
     ///
     /// # Errors
-    /// A sentence that names the file and the place.
+    /// Returns a message with the file name and position if a file is invalid, or if the files are
+    /// too large.
     pub fn read<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
         let (mut objects, mut bytes) = (Vec::new(), 0);
         for (name, text) in files {
@@ -37,16 +40,16 @@ impl Objects {
         Ok(Self(objects))
     }
 
-    /// The objects.
+    /// Returns the objects, which may contain Secrets.
     #[must_use]
     pub fn expose(&self) -> &[Value] {
         &self.0
     }
 
-    /// The compressed form, which is sealed and stored.
+    /// Serializes and compresses the objects for sealing and storage.
     ///
     /// # Errors
-    /// A sentence, if they are too large.
+    /// Returns a message if the JSON or the compressed data exceeds its size limit.
     pub fn pack(&self) -> Result<Zeroizing<Vec<u8>>, String> {
         let too_large = |form: &str, bytes: usize, max: usize| {
             format!("{form} they have {} KiB, and the limit is {} KiB: {ADVICE}", bytes.div_ceil(1024), max / 1024)
@@ -64,17 +67,18 @@ impl Objects {
         Ok(packed)
     }
 
-    /// Reads what [`Objects::pack`] has made.
+    /// Decompresses and parses the output of [`Objects::pack`].
     ///
     /// # Errors
-    /// If it is something else.
+    /// Returns an error if the data is corrupt.
     pub fn unpack(packed: &[u8]) -> io::Result<Self> {
         let mut text = Zeroizing::new(Vec::new());
         DeflateDecoder::new(packed).take(JSON_BYTES_MAX as u64).read_to_end(&mut text)?;
         serde_json::from_slice(&text).map(Self).map_err(|_| io::Error::other("stored manifests can't be read"))
     }
 
-    /// The values of all Secrets, to be blanked out of what kubectl and the API server say.
+    /// Returns the values of all Secrets, so that they can be redacted from kubectl and API server
+    /// output.
     #[must_use]
     pub fn secret_values(&self) -> Vec<Zeroizing<String>> {
         let values = self.0.iter().flat_map(secret_values).filter_map(Value::as_str);
@@ -83,7 +87,7 @@ impl Objects {
 }
 
 fn read_file(text: &str) -> Result<Vec<Value>, String> {
-    // As kubectl reads YAML: `defaultMode: 0400` is octal, and of two equal keys the last counts.
+    // Match kubectl: `defaultMode: 0400` is octal, and the last of duplicate keys wins.
     let options = serde_saphyr::options! {
         with_snippet: false,
         emit_comments: false,
@@ -91,7 +95,7 @@ fn read_file(text: &str) -> Result<Vec<Value>, String> {
         duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
     };
     let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
-        // The parser's own words may quote the file.
+        // The parser's message may quote the file, so report only the line.
         let line = error.location().map(|at| format!(" at line {}", at.line())).unwrap_or_default();
         format!("it can't be read as YAML{line}")
     })?;
@@ -112,7 +116,7 @@ fn read_file(text: &str) -> Result<Vec<Value>, String> {
             let field = field[1..].replace('/', ".");
             return Err(format!("object {number} has no {field}; render a chart or a kustomization first"));
         }
-        // The API server would quote such a value in its refusal.
+        // The API server would quote a non-string value in its error.
         if secret_values(object).any(|value| !value.is_string() && !value.is_null()) {
             return Err(format!("object {number} is a Secret with a value that is no text: put it in quotes"));
         }
@@ -140,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_read_as_kubectl_reads_them_and_come_back_from_their_stored_form() {
+    fn manifests_parse_like_kubectl_and_round_trip_through_pack() {
         let comments = "# a licence\n".repeat(200);
         let list = r#"{"kind":"List","items":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b"}}]}"#;
         let text =
@@ -154,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_is_named_by_file_and_place_and_never_quoted() {
+    fn errors_name_file_and_position_without_quoting_content() {
         for (text, why) in [
             (SECRET.replace("hunter2 }", "[hunter2 }"), "cni.yaml: it can't be read as YAML at line 4"),
             (SECRET.replace("hunter2", "[hunter2]"), "cni.yaml: object 1 is a Secret with a value that is no text"),
@@ -169,7 +173,7 @@ mod tests {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn definitions_as_large_and_deep_as_a_plugins_fit_and_what_is_too_large_says_its_limit() {
+    fn large_crds_fit_and_oversize_errors_state_limit() {
         let mut text = "apiVersion: v1\nkind: CustomResourceDefinition\nmetadata: { name: a }\n".to_owned();
         (0..40).for_each(|depth| writeln!(text, "{:depth$}properties:", "").unwrap());
         for field in 0..12_000 {

@@ -1,9 +1,10 @@
-//! The flags and fields that can carry one node's address or name, although kubeadm gives them to
-//! all nodes. The second control plane then announces the first one's address, or can't bind it.
+//! Detects node-specific addresses and names in flags and fields that kubeadm applies to all nodes.
+//! With such a value, the second control-plane node advertises the first one's address or fails to
+//! bind it.
 //!
-//! One table serves cluster files, kubeadm's files that are converted, and clusters that are
-//! imported. What Muster sets for each node itself (`node-ip`, `hostname-override`, `provider-id`)
-//! is refused by the schema, whatever its value.
+//! The same tables are used for cluster files, converted kubeadm files and imported clusters. The
+//! flags that Muster sets per node (`node-ip`, `hostname-override`, `provider-id`) are rejected by
+//! the schema instead.
 
 use std::net::IpAddr;
 
@@ -12,19 +13,20 @@ use serde_json::Value;
 
 use crate::flags::{API_SERVER, ETCD, Flags, KUBELETS, MANAGER, SCHEDULER, at};
 
-/// How to tell whether a value is one node's.
+/// The rule that decides whether a value is node-specific.
 #[derive(Clone, Copy)]
 enum Kind {
-    /// Hosts or URLs to listen on. Fine if each is an address that every node has.
+    /// Hosts or URLs to listen on. Allowed if each is an address that every node has.
     Listens,
-    /// An address to announce. It may also be the endpoint's, which all control planes share.
+    /// An address to advertise. It may also be the endpoint's address, which all control-plane
+    /// nodes share.
     Announces,
-    /// No value fits all nodes.
+    /// A value that is always node-specific.
     Own,
-    /// Labels. Fine without the one for the host name.
+    /// Node labels. Allowed unless they include the host name label.
     Labels,
-    /// A path or a host. It may be the same for all, and is in doubt if it has one node's name or
-    /// address in it.
+    /// A path or a host. It causes a warning if it contains the name or address of exactly one
+    /// node.
     Mentions,
 }
 
@@ -47,7 +49,7 @@ const OF_CONTROLLERS: &[(&str, Kind)] = &[
     ("tls-private-key-file", Mentions),
 ];
 
-/// Flags, by program.
+/// The flags to check, by component.
 const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
     (
         API_SERVER,
@@ -88,7 +90,7 @@ const FLAGS: [(&str, &[(&str, Kind)]); 6] = [
     (KUBELETS[1], OF_KUBELETS),
 ];
 
-/// Fields, by their path from `kubeadm:` on.
+/// The fields to check, by path relative to `kubeadm:`.
 const FIELDS: [(&str, Kind); 12] = [
     ("cluster.etcd.external.certFile", Mentions),
     ("cluster.etcd.external.keyFile", Mentions),
@@ -107,7 +109,7 @@ const FIELDS: [(&str, Kind); 12] = [
 /// The label that the kubelet sets to its node's name.
 pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 
-/// What is known of a cluster's nodes.
+/// The known node names, node addresses and endpoint of a cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
     /// The names and addresses of each node.
@@ -116,14 +118,15 @@ pub(crate) struct Known {
     pub(crate) endpoint: String,
 }
 
-/// A value that is one node's.
+/// A node-specific value found in cluster-wide settings.
 #[derive(Debug)]
 pub(crate) struct OneNodes {
-    /// From `kubeadm:` on, such as `cluster.apiServer.extraArgs.bind-address`.
+    /// The path relative to `kubeadm:`, such as `cluster.apiServer.extraArgs.bind-address`.
     pub(crate) path: String,
-    /// Why, and what to write. It does not repeat the value.
+    /// The explanation and suggested fix. It does not include the value.
     pub(crate) reason: &'static str,
-    /// It can't work on a second node. Otherwise it only looks like one node's.
+    /// Whether the value is certain to fail on a second node. If `false`, it only appears to be
+    /// node-specific.
     pub(crate) is_sure: bool,
 }
 
@@ -135,7 +138,7 @@ const ENDPOINTS: &str = "it is the endpoint's address, and every API server anno
     that is a virtual address or a load balancer's";
 const MENTIONED: &str = "it has one node's name or address in it, and kubeadm gives this value to all nodes";
 
-/// All values in `fields` that are one node's.
+/// Returns all node-specific values in `fields`.
 pub(crate) fn find(fields: &KubeadmFields, known: &Known) -> Vec<OneNodes> {
     let mut found = Vec::new();
     let mut look = |path: String, kind: Kind, value: &str| {
@@ -160,7 +163,7 @@ pub(crate) fn find(fields: &KubeadmFields, known: &Known) -> Vec<OneNodes> {
 }
 
 fn judge(kind: Kind, value: &str, known: &Known) -> Option<(&'static str, bool)> {
-    // Kubernetes puts a variable of the Pod in its place, which each node fills in for itself.
+    // Kubernetes expands `$(VAR)` from the Pod's environment, separately on each node.
     if value.is_empty() || value.contains("$(") {
         return None;
     }
@@ -174,7 +177,8 @@ fn judge(kind: Kind, value: &str, known: &Known) -> Option<(&'static str, bool)>
     }
 }
 
-/// The host of an address, of `HOST:PORT` or of a URL. Empty for a Unix socket.
+/// Returns the host part of an address, a `HOST:PORT` pair or a URL. Returns an empty string for a
+/// Unix socket.
 pub(crate) fn host(text: &str) -> &str {
     let text = text.trim();
     if text.starts_with("unix") && text.contains(":/") {
@@ -188,13 +192,14 @@ pub(crate) fn host(text: &str) -> &str {
     }
 }
 
-/// Whether a host means the machine itself, wherever it is read.
+/// Checks whether `host` refers to the local machine on every node: empty, `localhost`, a loopback
+/// address or an unspecified address.
 pub(crate) fn is_every_nodes(host: &str) -> bool {
     let is_local = |address: IpAddr| address.is_unspecified() || address.is_loopback();
     host.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)
 }
 
-/// Whether `mark` stands in `text`, and is no part of a longer word or number.
+/// Checks whether `text` contains `mark` as a whole word, not as part of a longer word or number.
 fn mentions(text: &str, mark: &str) -> bool {
     let is_inner = |letter: char| letter.is_ascii_alphanumeric();
     let is_whole = |at: usize| !text[..at].ends_with(is_inner) && !text[at + mark.len()..].starts_with(is_inner);

@@ -1,29 +1,29 @@
-//! Who operators are in a cluster, and what they may do there.
+//! The Kubernetes identities and permissions of Muster users.
 //!
-//! A certificate names one of two groups, and a ClusterRoleBinding of the same name gives that
-//! group its rights. Kubernetes can't revoke a certificate, but a binding can be deleted. That is
-//! why `system:masters`, which needs no binding, is never used.
+//! A user's certificate names one of two groups, and a ClusterRoleBinding of the same name grants
+//! that group its permissions. Kubernetes can't revoke a certificate, but a binding can be deleted.
+//! For that reason, `system:masters`, which needs no binding, is never used.
 
 use muster_state::record::OperatorRole;
 use serde_json::{Value, json};
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 
-/// A group of operators in a cluster.
+/// A Kubernetes group for Muster users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Group {
-    /// Its name, and that of its ClusterRoleBinding.
+    /// The name of the group and of its ClusterRoleBinding.
     pub name: &'static str,
-    /// The ClusterRole that it is bound to; Kubernetes brings both.
+    /// The built-in ClusterRole that the group is bound to.
     pub cluster_role: &'static str,
 }
 
-/// Operators with the role `administer`.
+/// The group for users with the role `administer`.
 pub const ADMINISTRATORS: Group = Group { name: "muster:operators:admin", cluster_role: "cluster-admin" };
-/// All other operators.
+/// The group for users with any role other than `administer`.
 pub const VIEWERS: Group = Group { name: "muster:operators:view", cluster_role: "view" };
 
-/// The group of an operator with that role.
+/// Returns the Kubernetes group for a Muster role.
 #[must_use]
 pub const fn group(role: OperatorRole) -> Group {
     match role {
@@ -32,13 +32,14 @@ pub const fn group(role: OperatorRole) -> Group {
     }
 }
 
-/// An operator's user name. The prefix keeps it apart from all users of Kubernetes and kubeadm.
+/// Returns the Kubernetes user name of a Muster user. The prefix avoids collisions with the users
+/// of Kubernetes and kubeadm.
 #[must_use]
 pub fn user(operator: &str) -> String {
     format!("muster:operator:{operator}")
 }
 
-/// The ClusterRoleBindings of both groups.
+/// Returns the ClusterRoleBindings of the administrator and viewer groups.
 #[must_use]
 pub fn bindings() -> Vec<Value> {
     let binding = |Group { name, cluster_role }| {
@@ -53,7 +54,7 @@ pub fn bindings() -> Vec<Value> {
     [ADMINISTRATORS, VIEWERS].map(binding).into()
 }
 
-/// The command by which the cluster's own administrator makes the binding of a group.
+/// Returns the kubectl command with which a cluster administrator can create a group's binding.
 #[must_use]
 pub fn binding_command(group: &str, cluster_role: &str) -> String {
     format!("kubectl create clusterrolebinding {group} --clusterrole={cluster_role} --group={group}")

@@ -6,43 +6,43 @@ use muster_trust::Pin;
 use rustls_pki_types::pem::{self, PemObject as _, SectionKind};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-/// Why no pins came out of a file.
+/// An error computing CA pins from a file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PinError {
-    /// Not PEM at all, or nothing of use in it.
+    /// The input is not PEM or contains no certificate.
     #[error("no certificate found: expected PEM text with \"-----BEGIN CERTIFICATE-----\"")]
     NoCertificate,
-    /// The file holds a private key where a certificate was wanted.
+    /// The file contains a private key instead of a certificate.
     #[error("this is a private key, not a certificate; give the CA's certificate (ca.crt)")]
     PrivateKey,
-    /// Certificates in another form.
+    /// The certificates are in an unsupported format.
     #[error("this is {form}; convert it with: {command}")]
     OtherForm {
-        /// The form in words, with its article.
+        /// A description of the format, including its article.
         form: &'static str,
-        /// What makes PEM certificates of it.
+        /// The command that converts the file to PEM certificates.
         command: &'static str,
     },
-    /// A kubeconfig that holds no authority.
+    /// The kubeconfig contains no inline CA data.
     #[error("this kubeconfig names its authority by a path, or not at all; give that file (certificate-authority)")]
     KubeconfigWithoutAuthority,
-    /// A certificate in binary form.
+    /// The certificate is in binary DER format.
     #[error("no PEM text but binary DER; convert it with: openssl x509 -inform der -in FILE")]
     Der,
-    /// The PEM armour is broken.
+    /// The PEM encoding is malformed.
     #[error("broken PEM text: {0}")]
     Pem(String),
-    /// A block calls itself a certificate and is none.
+    /// A `CERTIFICATE` block does not contain a valid certificate.
     #[error("certificate {position} is broken: {reason}")]
     Certificate {
-        /// Counted from 1, in file order.
+        /// The 1-based position of the certificate in the file.
         position: usize,
-        /// What the parser said.
+        /// The parser's error message.
         reason: String,
     },
 }
 
-/// PEM blocks that hold certificates, but not as kubeadm reads them (RFC 7468;
+/// PEM block types that contain certificates in a format that kubeadm can't read (RFC 7468;
 /// `openssl x509 -trustout`).
 const OTHER_FORMS: [(&str, &str, &str); 3] = [
     ("TRUSTED CERTIFICATE", "OpenSSL's own form of a certificate", "openssl x509 -in FILE"),
@@ -53,7 +53,8 @@ const OTHER_FORMS: [(&str, &str, &str); 3] = [
 /// Computes the pins of the CAs in a file: PEM certificates, or a kubeconfig with inline CAs.
 ///
 /// # Errors
-/// As [`pins_of_pem`], or an error that says what kind of file it is instead.
+/// Returns the errors of [`pins_of_pem`], or an error that names the file's format if it is
+/// unsupported.
 pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
     // Skip the byte order mark that Windows editors add.
     let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
@@ -75,7 +76,7 @@ pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
     })
 }
 
-/// The certificates of `clusters[].cluster.certificate-authority-data`, each once.
+/// Returns the deduplicated certificates in `clusters[].cluster.certificate-authority-data`.
 fn authorities_of_kubeconfig(text: &str) -> Vec<u8> {
     let options = serde_saphyr::options! { with_snippet: false };
     let Ok(tree) = serde_saphyr::from_str_with_options::<serde_json::Value>(text, options) else { return Vec::new() };
@@ -88,8 +89,8 @@ fn authorities_of_kubeconfig(text: &str) -> Vec<u8> {
     authorities.join(&b'\n')
 }
 
-/// The pins of all certificates in PEM text, in file order. Text around the blocks and CRLF line
-/// ends are accepted, other blocks are passed over, as kubeadm does.
+/// Computes the pins of all certificates in PEM text, in file order. Like kubeadm, it accepts
+/// surrounding text and CRLF line endings, and skips other block types.
 pub fn pins_of_pem(text: &[u8]) -> Result<Vec<Pin>, PinError> {
     let mut pins = Vec::new();
     let mut key_seen = false;
@@ -116,7 +117,7 @@ fn is_private_key(kind: SectionKind) -> bool {
     matches!(kind, SectionKind::PrivateKey | SectionKind::RsaPrivateKey | SectionKind::EcPrivateKey)
 }
 
-/// Words for a PEM error; the offending line itself stays out, it may be part of a key.
+/// Describes a PEM error without the offending line, which may be part of a key.
 fn describe(error: &pem::Error) -> String {
     match error {
         pem::Error::MissingSectionEnd { .. } => "a block has no END line".to_owned(),
@@ -144,7 +145,8 @@ mod tests {
         Ok(pins_of_pem(text)?.iter().map(ToString::to_string).collect())
     }
 
-    /// `hash  ./path` and `hash  path#index` lines, the latter for members of bundles.
+    /// Parses the expected pins from `HASHES.txt`. Lines are `hash  ./path`, or `hash  path#index`
+    /// for certificates in a bundle.
     fn hashes() -> Vec<(String, String, usize)> {
         let text = vectors::text("ca/HASHES.txt");
         let lines = text.lines().filter(|line| !line.starts_with('#'));
@@ -159,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn every_pin_equals_what_openssl_computes() {
+    fn pins_match_openssl() {
         let hashes = hashes();
         assert_eq!(hashes.len(), 18);
         for (hash, path, index) in hashes {
@@ -169,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bundle_gives_one_pin_for_each_certificate_in_file_order() {
+    fn bundle_yields_one_pin_per_certificate_in_order() {
         let one = pins(&vectors::bytes("ca/openssl/bundle-root-intermediate.crt")).unwrap();
         let mut other = pins(&vectors::bytes("ca/openssl/bundle-intermediate-root.crt")).unwrap();
         assert_eq!(one.len(), 2);
@@ -178,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pin_survives_a_renewal_with_the_same_key() {
+    fn pin_survives_renewal_with_same_key() {
         assert_eq!(
             pins(&vectors::bytes("ca/openssl/req-rsa2048.crt")),
             pins(&vectors::bytes("ca/openssl/req-rsa2048-renewed.crt"))
@@ -186,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kubeconfig_has_the_pin_of_the_authority_inside_it() {
+    fn kubeconfig_yields_pin_of_inline_ca() {
         let authority = vectors::bytes("ca/openssl/req-p256.crt");
         let data = STANDARD.encode(&authority);
         let cluster = format!("{{name: a, cluster: {{server: \"https://a:1\", certificate-authority-data: {data}}}}}");
@@ -197,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_does_no_harm_and_other_forms_are_named() {
+    fn bom_is_ignored_and_unsupported_formats_are_named() {
         let authority = vectors::text("ca/openssl/req-p256.crt");
         let pins = pins_of_pem(authority.as_bytes());
         assert_eq!(pins_of_file(format!("\u{feff}{authority}").as_bytes()), pins);
@@ -210,21 +212,21 @@ mod tests {
     }
 
     #[test]
-    fn a_private_key_is_named_as_such() {
+    fn private_key_gives_specific_error() {
         for key in ["ca/openssl/req-p256.key", "cluster-rsa/pki/ca.key"] {
             assert_eq!(pins(&vectors::bytes(key)), Err(PinError::PrivateKey));
         }
     }
 
     #[test]
-    fn a_key_beside_a_certificate_does_no_harm() {
+    fn private_key_next_to_certificate_is_ignored() {
         let mut both = vectors::bytes("ca/openssl/req-p256.key");
         both.extend(vectors::bytes("ca/openssl/req-p256.crt"));
         assert_eq!(pins(&both).unwrap().len(), 1);
     }
 
     #[test]
-    fn anything_else_is_refused_with_a_reason() {
+    fn invalid_input_is_rejected_with_reason() {
         assert_eq!(pins(b""), Err(PinError::NoCertificate));
         assert_eq!(pins(b"hello\n"), Err(PinError::NoCertificate));
         assert_eq!(pins(&[0x30, 0x82, 0x01, 0x00, 0xff]), Err(PinError::Der));

@@ -1,12 +1,11 @@
-//! What Muster's bootstrap groups may do in a cluster, as manifests.
+//! RBAC manifests for Muster's bootstrap groups.
 //!
 //! A node's token authenticates as `system:bootstrappers:muster:<cluster>:<role>`. That group gets
-//! exactly what a join needs: it may post its certificate request, look up its own Node's name and
-//! read two ConfigMaps. A worker's group cannot read `kubeadm-certs`, and its requests are not
-//! approved automatically. kubeadm's default group has both rights, which is why Muster does not
-//! use it for nodes.
+//! only what a join needs: it may submit a CSR, look up its Node by name and read two ConfigMaps.
+//! The worker group cannot read `kubeadm-certs`, and its CSRs are not approved automatically.
+//! kubeadm's default group has both permissions, which is why Muster does not use it for nodes.
 //!
-//! The Roles bound here are made by `kubeadm init`.
+//! The Roles bound here are created by `kubeadm init`.
 
 pub use muster_cluster::CsrApproval;
 use muster_cluster::upkeep::{APPROVES_RENEWALS, APPROVES_TOKENS};
@@ -18,10 +17,10 @@ use super::token_secret::NAMESPACE;
 
 const API_GROUP: &str = "rbac.authorization.k8s.io";
 
-/// The ClusterRole by which the cluster itself approves client certificates of joining nodes.
+/// The ClusterRole that enables automatic approval of client CSRs from joining nodes.
 const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningrequests:nodeclient";
 
-/// The bindings of one role's group in one cluster, to be applied after `kubeadm init`.
+/// Returns the bindings for the bootstrap group of a node role, to be applied after `kubeadm init`.
 pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<Value>, GroupError> {
     let group = BootstrapGroup::of_muster(cluster, role)?;
     let mut bindings = vec![
@@ -39,12 +38,12 @@ pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<
     Ok(bindings)
 }
 
-/// All RBAC objects for one cluster's groups: the workers' bindings and, with `control_planes`,
-/// also the control planes' bindings and the Role that reads `kubeadm-certs`. kubeadm creates that
-/// Role only when it uploads the Secret itself.
+/// Returns all RBAC objects for a cluster's bootstrap groups. These are the worker bindings and, if
+/// `control_planes` is set, the control-plane bindings and the Role that reads `kubeadm-certs`.
+/// kubeadm creates that Role only when it uploads the Secret itself.
 ///
 /// # Errors
-/// If the name of the cluster makes no group.
+/// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
 pub fn rights(cluster: &str, control_planes: bool, approval: CsrApproval) -> Result<Vec<Value>, GroupError> {
     let mut all = bindings(cluster, Role::Worker, approval)?;
     if control_planes {
@@ -56,16 +55,15 @@ pub fn rights(cluster: &str, control_planes: bool, approval: CsrApproval) -> Res
 
 const AUTO_APPROVAL_NAME: &str = "node-autoapprove";
 
-/// kubeadm's own auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): of the first
-/// certificate of any token of its default group, and of renewals. To be deleted where approval is
-/// explicit.
+/// The names of kubeadm's CSR auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): one
+/// for initial certificates requested with a token of its default group, and one for renewals. They
+/// are deleted in clusters that use explicit approval.
 pub const KUBEADMS_APPROVALS: [&str; 2] = [APPROVES_TOKENS, RENEWALS];
 
 const RENEWALS: &str = APPROVES_RENEWALS;
 const RENEWALS_ROLE: &str = "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient";
 
-/// kubeadm's binding by which a cluster approves the renewals of its kubelets' client certificates
-/// itself.
+/// Returns kubeadm's binding that automatically approves renewals of kubelet client certificates.
 #[must_use]
 pub fn renewals_binding() -> Value {
     json!({
@@ -77,14 +75,14 @@ pub fn renewals_binding() -> Value {
     })
 }
 
-/// The command by which an administrator makes [`renewals_binding`].
+/// Returns the kubectl command that creates the binding of [`renewals_binding`].
 #[must_use]
 pub fn renewals_command() -> String {
     format!("kubectl create clusterrolebinding {RENEWALS} --clusterrole={RENEWALS_ROLE} --group=system:nodes")
 }
 
-/// The Role by which `kubeadm-certs` is read, as kubeadm makes it when it uploads that Secret
-/// (kubeadm cmd/phases/copycerts).
+/// Returns the Role that grants read access to `kubeadm-certs`, as kubeadm creates it when it
+/// uploads that Secret (kubeadm cmd/phases/copycerts).
 fn certificates_role() -> Value {
     json!({
         "apiVersion": format!("{API_GROUP}/v1"),
@@ -130,14 +128,14 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    /// Everything that kubeadm's own cluster has: kind, namespace and name of each object.
+    /// Returns the RBAC objects recorded from a real kubeadm cluster.
     fn kubeadms_objects() -> Vec<Value> {
         let files = ["cluster-kubeadm", "kube-system", "referenced-clusterroles"];
         let lists = files.map(|file| vectors::yaml(&format!("cluster-rsa/rbac-{file}.yaml")));
         lists.iter().flat_map(|list| list["items"].as_array().unwrap().clone()).collect()
     }
 
-    /// A binding without what tells Muster's from kubeadm's.
+    /// Summarises a binding without its name and subjects, which differ between Muster and kubeadm.
     fn essence(binding: &Value) -> String {
         format!("{} {} {}", binding["kind"], binding["metadata"]["namespace"], binding["roleRef"])
     }
@@ -147,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn every_role_that_is_bound_exists_in_a_cluster_that_kubeadm_made() {
+    fn all_bound_roles_exist_in_kubeadm_cluster() {
         let objects = kubeadms_objects();
         for binding in all(Role::ControlPlane, CsrApproval::Auto) {
             let role = &binding["roleRef"];
@@ -161,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_control_planes_group_gets_exactly_what_kubeadms_default_group_has() {
+    fn control_plane_group_matches_kubeadm_default_group_permissions() {
         let theirs: BTreeSet<String> = kubeadms_objects()
             .iter()
             .filter(|object| {
@@ -175,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_is_bound_to_four_roles_and_can_neither_read_kubeadm_certs_nor_be_auto_approved() {
+    fn worker_group_lacks_kubeadm_certs_access_and_auto_approval() {
         let roles: Vec<Value> =
             all(Role::Worker, CsrApproval::Muster).iter().map(|binding| binding["roleRef"]["name"].clone()).collect();
         assert_eq!(
@@ -185,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_away_and_what_is_made_in_its_place_are_kubeadms_own() {
+    fn approval_binding_names_and_certs_role_match_kubeadm() {
         let all = kubeadms_objects();
         for name in KUBEADMS_APPROVALS {
             assert!(
@@ -199,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_musters_own_and_differ_between_roles() {
+    fn binding_names_are_prefixed_and_unique() {
         let mut names = BTreeSet::new();
         for role in [Role::ControlPlane, Role::Worker] {
             for binding in all(role, CsrApproval::Auto) {
@@ -212,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_name_that_makes_no_group_is_refused() {
+    fn cluster_name_invalid_for_group_is_rejected() {
         assert!(bindings("Prod", Role::Worker, CsrApproval::Muster).is_err());
     }
 }

@@ -1,30 +1,30 @@
-//! Carrier for manifests that hold a secret: no readable `Debug`, no `Display`, wiped when dropped.
+//! A wrapper for manifests that contain a secret. It has a redacted `Debug`, no `Display`, and is
+//! zeroized on drop.
 
 use serde_json::Value;
 use std::fmt;
 use zeroize::{Zeroize, Zeroizing};
 
-/// A Kubernetes object with a secret in it, ready for `kubectl apply -f -` or an API client.
+/// A Kubernetes object that contains a secret, ready for `kubectl apply -f -` or an API client.
 #[derive(Clone, PartialEq)]
 pub struct SecretManifest(Value);
 
 impl SecretManifest {
-    /// Takes the object over.
     pub(crate) fn new(object: Value) -> Self {
         Self(object)
     }
 
-    /// The object itself. Never log or put on a command line what this returns.
+    /// Returns the object, including its secret. Never log it or pass it on a command line.
     pub fn expose(&self) -> &Value {
         &self.0
     }
 
-    /// The object as JSON, for the body of a call.
+    /// Serializes the object as a JSON request body.
     pub fn to_body(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(self.0.to_string().into_bytes())
     }
 
-    /// `metadata.name`, which is no secret and fit for messages.
+    /// Returns `metadata.name`, which is safe to include in messages.
     pub fn name(&self) -> &str {
         self.0["metadata"]["name"].as_str().unwrap_or_default()
     }
@@ -42,8 +42,8 @@ impl Drop for SecretManifest {
     }
 }
 
-/// Wipes every text in a tree. The nesting is that of manifests made here, so the recursion is
-/// shallow.
+/// Zeroizes every string in a JSON tree. The recursion is shallow, because only manifests built by
+/// this crate are passed in.
 fn wipe(value: &mut Value) {
     match value {
         Value::String(text) => text.zeroize(),
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn debug_shows_no_secret() {
+    fn debug_output_redacts_secret() {
         let text = SecretText::from("s3cret".to_owned());
         let manifest = SecretManifest::new(json!({"metadata": {"name": "n"}, "data": {"k": "s3cret"}}));
         assert!(!format!("{text:?}{manifest:?}").contains("s3cret"));
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn every_text_of_a_tree_is_wiped() {
+    fn wipe_clears_all_nested_strings() {
         let mut tree = json!({"a": ["x", {"b": "y"}], "c": 1});
         wipe(&mut tree);
         assert_eq!(tree, json!({"a": ["", {"b": ""}], "c": 1}));

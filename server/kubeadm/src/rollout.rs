@@ -1,4 +1,4 @@
-//! Which changes of a cluster file's `kubeadm` fields do not reach a running cluster.
+//! Detects changes to a cluster file's `kubeadm` fields that have no effect on a running cluster.
 //!
 //! `kubeadm init` stores the cluster, kubelet and kube-proxy configuration in ConfigMaps. Later
 //! joins and upgrades read those, not the cluster file.
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn adding_or_removing_a_setting_that_only_init_reads_has_no_effect() {
+    fn changes_to_init_only_settings_are_reported_as_ineffective() {
         for (fields, path) in [
             (json!({ "cluster": { "apiServer": { "extraArgs": { "profiling": "false" } } } }), "extraArgs[profiling]"),
             (json!({ "cluster": { "apiServer": { "certSANs": ["k8s.example"] } } }), "cluster.apiServer.certSANs"),
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_for_joins_renewals_and_upgrades_can_change() {
+    fn join_renewal_and_upgrade_settings_can_change() {
         let fields = json!({
             "join": { "nodeRegistration": { "kubeletExtraArgs": { "resolv-conf": "/etc/dns" } } },
             "cluster": { "certificateValidityPeriod": "24h" },
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_can_be_migrated_to_a_newer_kubeadm() {
+    fn migration_to_newer_kubeadm_format_is_not_reported() {
         let list = json!([{ "name": "v", "value": "2" }, { "name": "profiling", "value": "false" }]);
         let old = json!({ "cluster": {
             "scheduler": { "extraArgs": { "profiling": "false", "v": "2" } },

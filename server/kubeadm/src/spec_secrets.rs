@@ -1,6 +1,6 @@
-//! Detects secrets in a cluster's spec, which is not sealed and which every operator may read.
+//! Detects secrets in a cluster spec, which is stored unencrypted and readable by every user.
 //!
-//! Secrets are recognised by their format anywhere, and in kubeadm's fields also by the field's
+//! Secrets are recognised by their format in any field, and in kubeadm fields also by the field
 //! name. The rules are narrower than those of `muster support`: a false positive there only hides a
 //! value, but here it blocks the creation of a cluster.
 
@@ -35,7 +35,7 @@ const NAMES: [&str; 13] = [
 static FORMS: LazyLock<Regex> = LazyLock::new(|| {
     any_of(&[
         "PRIVATE KEY-----",
-        // The same in base64, at each of its three offsets.
+        // The same marker in base64, at each of the 3 possible alignments.
         "UFJJVkFURSBLRVkt|SVZBVEUgS0VZLS0t|UklWQVRFIEtFWS0t",
         // A URL with a password.
         r"://[\w.%~+\\-]*:(?:[0-9]+|[0-9]*[[:graph:]--[/0-9,]][!-~]*)@",
@@ -63,7 +63,7 @@ fn any_of(patterns: &[&str]) -> Regex {
     RegexBuilder::new(&patterns.join("|")).unicode(false).build().expect("constants, and a test uses them")
 }
 
-/// One fault for each secret.
+/// Returns one validation error for each secret in the spec.
 pub(crate) fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let mut spec = spec.clone();
     let mut found = take_out(&mut spec.kubeadm);
@@ -118,8 +118,8 @@ impl Search<'_> {
                 FORMS.is_match(text) || (self.by_name && inside.chain([(name, text.as_str())]).any(is_called_secret))
             }
             Value::Number(number) => self.by_name && is_called_secret((name, &number.to_string())),
-            // `{name: …, value: …}` is kubeadm's form of a flag or a variable. Keys are checked
-            // too, because they would be reported as part of a path.
+            // `{name: …, value: …}` is kubeadm's format for a flag or an environment variable. Keys
+            // are checked too, because they would be reported as part of a path.
             Value::Object(fields) => {
                 value["name"].as_str().is_some_and(|name| self.is_secret(name, &value["value"]))
                     || fields.keys().any(|key| FORMS.is_match(key))
@@ -131,7 +131,7 @@ impl Search<'_> {
 
 fn is_called_secret((name, value): (&str, &str)) -> bool {
     let name = name.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphabetic(), "");
-    // etcd's `initial-cluster-token` is the name of a cluster.
+    // etcd's `initial-cluster-token` is a cluster identifier, not a secret.
     NAMES.iter().any(|end| name.ends_with(end)) && !name.ends_with("initialclustertoken") && !HARMLESS.is_match(value)
 }
 
@@ -146,7 +146,7 @@ mod tests {
         faults(&ClusterSpec::from_json(&spec.to_string()).unwrap()).into_iter().map(|fault| fault.field).collect()
     }
 
-    /// How many of the three ways to write a name with a value are refused.
+    /// Writes a name and value in 3 formats and returns how many of them are rejected.
     fn refused(name: &str, value: &str) -> usize {
         let server = json!({ "extraArgs": { name: value }, "extraEnvs": [{ "name": name, "value": value }] });
         let kubelet = json!({ "staticPodURLHeader": { name: [value] } });
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_is_known_by_its_name_or_its_form() {
+    fn secret_is_detected_by_name_or_format() {
         for (name, value) in [
             ("basic-auth-secret", "hunter2"),
             ("AWS_SECRET_ACCESS_KEY", "/Hunter2/hunter2"),
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_only_speak_of_secrets_pass() {
+    fn harmless_flags_with_secret_like_names_are_accepted() {
         for (name, value) in [
             ("token-auth-file", "tokens.csv"),
             ("service-account-max-token-expiration", "24h"),
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn in_other_fields_only_the_form_counts() {
+    fn non_kubeadm_fields_are_checked_by_format_only() {
         let url = "redfish://root:hunter2@bmc";
         let node = json!({ "name": "n", "providerID": url, "match": { "labels": { url: "" } } });
         let pool = json!({ "name": "w", "role": "worker", "labels": { "secret": "high" }, "nodes": [node] });

@@ -1,6 +1,6 @@
-//! Whether a cluster's networks have the size that Kubernetes needs.
+//! Validates the sizes of a cluster's Pod and Service subnets.
 //!
-//! Source: `ValidateNetworking` in kubeadm's `apis/kubeadm/validation/validation.go` of 1.36.
+//! Source: `ValidateNetworking` in `apis/kubeadm/validation/validation.go` of kubeadm 1.36.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -9,26 +9,27 @@ use muster_cluster::{ClusterSpec, KubeadmFields, check::Faults, names::check_sub
 
 use crate::flags::{Flags, MANAGER};
 
-/// Services where the file says nothing (kubeadm's `DefaultServicesSubnet`).
+/// The default Service subnet (kubeadm's `DefaultServicesSubnet`).
 const DEFAULT_OF_SERVICES: &str = "10.96.0.0/12";
-/// Pods of a new cluster whose file says nothing. kubeadm has no default; Flannel expects this one.
+/// The default Pod subnet of a new cluster. kubeadm has no default, and Flannel expects this one.
 const DEFAULT_OF_PODS: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
 /// Minimum host bits: kubeadm requires at least 10 service addresses.
 const SERVICE_BITS_MIN: u8 = 4;
-/// The API server holds a bitmap of all services.
+/// Maximum host bits of a Service subnet, because the API server tracks its addresses in a bitmap.
 const SERVICE_BITS_MAX: u8 = 20;
 /// Minimum host bits: kubeadm requires at least 50 pod addresses.
 const POD_BITS_MIN: u8 = 6;
-/// The controller manager holds a bitmap of the nodes' parts of the pods' subnet.
+/// Maximum difference between the prefix lengths of the node CIDRs and the Pod subnet, because the
+/// controller manager tracks node CIDRs in a bitmap.
 pub(crate) const NODE_BITS_MAX: u8 = 16;
-/// The controller manager's flag for the prefix length of a node's part, with one family.
+/// The controller manager flag for the node CIDR prefix length in a single-stack cluster.
 pub(crate) const MASK: &str = "node-cidr-mask-size";
 
-/// A network of one family.
+/// An IPv4 or IPv6 subnet.
 struct Subnet<'a> {
     text: &'a str,
     is_ipv6: bool,
-    /// Length of its prefix.
+    /// The prefix length.
     prefix: u8,
 }
 
@@ -38,36 +39,38 @@ impl<'a> Subnet<'a> {
         Some(Self { text, is_ipv6: address.parse::<IpAddr>().ok()?.is_ipv6(), prefix: prefix.parse().ok()? })
     }
 
-    /// Bits that are left for addresses in it.
+    /// Returns the number of host bits.
     const fn bits(&self) -> u8 {
         let all: u8 = if self.is_ipv6 { 128 } else { 32 };
         all.saturating_sub(self.prefix)
     }
 }
 
-/// The controller manager's flag for the prefix length of one node's part, and its default.
+/// Returns the controller manager flag for the node CIDR prefix length of an address family, and
+/// its default value.
 const fn mask_flag(is_ipv6: bool) -> (&'static str, u8) {
     if is_ipv6 { ("node-cidr-mask-size-ipv6", 64) } else { ("node-cidr-mask-size-ipv4", 24) }
 }
 
-/// The subnets in a list with commas, without their host bits. Malformed ones are left out.
+/// Parses a comma-separated list of subnets and clears their host bits. Malformed entries are
+/// skipped.
 pub(crate) fn parse(text: &str) -> Vec<IpNet> {
     text.split(',').filter_map(|one| one.trim().parse::<IpNet>().ok()).map(|subnet| subnet.trunc()).collect()
 }
 
-/// The subnets of Pods, as the controller manager is told them.
+/// Returns the Pod subnets that the controller manager is configured with.
 pub(crate) fn of_pods(spec: &ClusterSpec) -> Vec<IpNet> {
     let flags = Flags::of(&spec.kubeadm, MANAGER);
     parse(flags.get("cluster-cidr").or(written(spec)[0].map(|(_, text)| text)).unwrap_or_default())
 }
 
-/// Whether the controller manager gives each node a part of the Pod subnet.
+/// Checks whether the controller manager allocates node CIDRs from the Pod subnet.
 pub(crate) fn is_divided(spec: &ClusterSpec) -> bool {
     let told = Flags::of(&spec.kubeadm, MANAGER).get("allocate-node-cidrs").map(|value| value != "false");
     told.unwrap_or(written(spec)[0].is_some()) && !of_pods(spec).is_empty()
 }
 
-/// Each Pod subnet that is divided among the nodes, with the prefix length of a node's part.
+/// Returns each Pod subnet that node CIDRs are allocated from, with the node CIDR prefix length.
 pub(crate) fn parts(spec: &ClusterSpec) -> Vec<(IpNet, u8)> {
     let flags = Flags::of(&spec.kubeadm, MANAGER);
     let with_mask = |subnet: IpNet| {
@@ -77,15 +80,15 @@ pub(crate) fn parts(spec: &ClusterSpec) -> Vec<(IpNet, u8)> {
     if is_divided(spec) { of_pods(spec).into_iter().map(with_mask).collect() } else { Vec::new() }
 }
 
-/// The subnets of services, with a comma between two.
+/// Returns the comma-separated Service subnets, or kubeadm's default if none are set.
 #[must_use]
 pub fn of_services(spec: &ClusterSpec) -> &str {
     let [_, services] = written(spec);
     services.map_or(DEFAULT_OF_SERVICES, |(_, text)| text)
 }
 
-/// Gives a spec that names no Pod subnet the default one, unless that can't work with the rest:
-/// services with IPv6, addresses that lie in it, or more nodes than it has room for.
+/// Sets the default Pod subnet if the spec has none. Does nothing if the cluster has IPv6 Services,
+/// if the default overlaps configured addresses, or if it is too small for the number of nodes.
 pub fn add_default_of_pods(spec: &mut ClusterSpec) {
     let default = IpNet::V4(DEFAULT_OF_PODS);
     let is_apart = |other: Ipv4Net| !other.contains(&DEFAULT_OF_PODS) && !DEFAULT_OF_PODS.contains(&other);
@@ -103,9 +106,9 @@ pub fn add_default_of_pods(spec: &mut ClusterSpec) {
     }
 }
 
-/// A warning if the Pod subnet has fewer parts than there are nodes (`nodes`, or as many as the
-/// pools want), or if `nodes` have used up all. A Node without a part gets no addresses for its
-/// Pods from most network plugins.
+/// Returns a warning if the Pod subnet has fewer node CIDRs than `nodes` or the desired size of the
+/// pools, or if `nodes` uses all of them. With most network plugins, a Node without a CIDR gets no
+/// Pod addresses.
 #[must_use]
 pub fn too_few_parts(spec: &ClusterSpec, nodes: usize) -> Option<String> {
     let wanted = spec.pools.iter().map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64));
@@ -121,8 +124,8 @@ pub fn too_few_parts(spec: &ClusterSpec, nodes: usize) -> Option<String> {
     })
 }
 
-/// The pod and service subnets in the file, each with its field. kubeadm's own fields take
-/// precedence.
+/// Returns the configured Pod and Service subnets, each with its field path. The kubeadm fields
+/// take precedence.
 pub(crate) fn written(spec: &ClusterSpec) -> [Option<(&'static str, &str)>; 2] {
     let kubernetes = &spec.kubernetes;
     let networking = &spec.kubeadm.cluster["networking"];
@@ -150,7 +153,8 @@ pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
                 let problems = text.split(',').filter_map(Subnet::parse).filter_map(|subnet| problem(&subnet));
                 problems.for_each(|why| faults.add(field, why));
             }
-            // A malformed value in Muster's own fields is reported with the file's other faults.
+            // Malformed values in `spec.kubernetes` are already reported by the general spec
+            // validation.
             Err(malformed) if field.starts_with("spec.kubeadm.") => faults.add(field, malformed),
             Err(_) => {}
         }
@@ -172,8 +176,8 @@ fn problem_of_services(subnet: &Subnet<'_>) -> Option<String> {
     }
 }
 
-/// Each node gets a part of the pods' subnet, /24 or /64 unless a flag of the controller manager
-/// says otherwise.
+/// Returns an error message if a Pod subnet is too small or too large for its node CIDRs. These are
+/// /24 or /64 unless a controller manager flag overrides that.
 fn problem_of_pods(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
     let Subnet { text, prefix, .. } = *subnet;
     if subnet.bits() < POD_BITS_MIN {
@@ -219,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_subnet_of_pods_holds_the_parts_of_its_nodes() {
+    fn pod_subnet_size_is_checked_against_node_cidrs() {
         for good in [
             "10.244.0.0/16",
             "10.244.7.0/24",
@@ -243,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn the_part_of_a_node_is_what_the_controller_manager_is_told() {
+    fn node_cidr_size_follows_controller_manager_flags() {
         let small = json!({ "podSubnet": "fd00:10:244::/80" });
         let with = |flag: &str, value: &str| json!({ "controllerManager": { "extraArgs": [{ "name": flag, "value": value }] } });
         assert_eq!(said(small.clone(), with("node-cidr-mask-size-ipv6", "96")), "");
@@ -253,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn services_need_ten_addresses_and_may_have_a_million() {
+    fn service_subnet_size_limits_are_enforced() {
         for good in ["10.96.0.0/12", "10.96.0.0/28", "fd00:10:96::/112", "fd00:10:96::/108"] {
             assert_eq!(said(json!({ "serviceSubnet": good }), json!({})), "", "{good}");
         }
@@ -262,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn kubeadms_own_field_counts_and_is_named() {
+    fn kubeadm_networking_field_takes_precedence_and_is_reported() {
         let networking = |pods: &str| json!({ "networking": { "podSubnet": pods } });
         let good = json!({ "podSubnet": "10.244.0.0/16" });
         assert!(
@@ -274,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_get_the_default_subnet_only_where_it_can_work() {
+    fn default_pod_subnet_is_applied_only_when_usable() {
         let with_default = |spec: Value| {
             let mut spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
             add_default_of_pods(&mut spec);

@@ -1,8 +1,7 @@
-//! "Did you mean …": the known word nearest to a misspelt one, for settings files and cluster files
-//! alike.
+//! "Did you mean …" suggestions for misspelt words in settings files and cluster files.
 
-/// Of `known`, the word that `word` was most likely meant to be; `None` if nothing is close. Case,
-/// `-` and `_` are ignored.
+/// Returns the entry of `known` that is closest to `word`, or `None` if none is close. Case, `-`
+/// and `_` are ignored.
 pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let fold = |text: &str| text.to_ascii_lowercase().replace(['-', '_'], "");
     let word = fold(word);
@@ -21,14 +20,14 @@ mod tests {
     const KNOWN: [&str; 3] = ["data_dir", "listen", "advertise"];
 
     #[test]
-    fn a_slip_of_the_finger_finds_the_word_meant() {
+    fn typo_suggests_closest_known_word() {
         for (word, meant) in [("datadir", "data_dir"), ("data-dir", "data_dir"), ("Lisen", "listen")] {
             assert_eq!(suggestion(word, KNOWN), Some(meant), "{word}");
         }
     }
 
     #[test]
-    fn a_word_that_is_near_nothing_gets_no_suggestion() {
+    fn unrelated_word_gets_no_suggestion() {
         assert_eq!(suggestion("replicas", KNOWN), None);
         assert_eq!(suggestion("", KNOWN), None);
     }

@@ -1,11 +1,12 @@
-//! Values that are right alone and wrong together: one pass over a whole spec.
+//! Cross-field validation of a cluster spec: finds values that are valid on their own but conflict
+//! with each other.
 //!
-//! `kubeadm config validate` accepts nearly all of them. They show later, when the API server, the
-//! controller manager, etcd or a kubelet does not start, or when Pods have no network. The tests
-//! have what each program said.
+//! `kubeadm config validate` accepts nearly all of them. They surface later, when the API server,
+//! the controller manager, etcd or a kubelet fails to start, or when Pods have no network. The
+//! tests quote each component's error.
 //!
-//! These rules are asked before a spec is stored, and never when one is read or rendered. So a new
-//! rule can't break a cluster that exists: what it had before is only warned of.
+//! These rules run before a spec is stored, never when it is read or rendered. A new rule therefore
+//! can't break an existing cluster: problems that it already had only cause warnings.
 
 #[cfg(test)]
 mod field;
@@ -22,14 +23,14 @@ pub use nodes::check_node_name;
 
 use crate::one_node::{self, Known};
 
-/// What follows from a finding.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Weight {
-    /// It can't work.
+    /// The configuration can't work and is rejected.
     Refused,
-    /// It is refused while the subnets can still be changed, and warned of afterwards.
+    /// Rejected while the subnets can still be changed, and only a warning afterwards.
     RefusedAtFirst,
-    /// The operator may want this, so it is only a warning.
+    /// Only a warning, because the value may be intentional.
     Warned,
 }
 
@@ -37,17 +38,17 @@ enum Weight {
 struct Findings(Vec<(Weight, Fault)>);
 
 impl Findings {
-    /// `field` is a path from `spec:` on.
+    /// Adds a finding. `field` is relative to `spec:`.
     fn add(&mut self, weight: Weight, field: &str, problem: impl Into<String>) {
         self.0.push((weight, Fault { field: format!("spec.{field}"), problem: problem.into() }));
     }
 
-    /// `path` is from `kubeadm:` on.
+    /// Adds an error. `path` is relative to `kubeadm:`.
     fn refuse(&mut self, path: &str, problem: impl Into<String>) {
         self.add(Weight::Refused, &format!("kubeadm.{path}"), problem);
     }
 
-    /// `path` is from `kubeadm:` on.
+    /// Adds a warning. `path` is relative to `kubeadm:`.
     fn warn(&mut self, path: &str, problem: impl Into<String>) {
         self.add(Weight::Warned, &format!("kubeadm.{path}"), problem);
     }
@@ -69,7 +70,7 @@ fn findings(spec: &ClusterSpec) -> Vec<(Weight, Fault)> {
     found.0
 }
 
-/// What a spec says of its nodes.
+/// Collects the node names, node addresses and endpoint host from a spec.
 pub(crate) fn known(spec: &ClusterSpec) -> Known {
     let nodes = spec.named_nodes().map(|(_, node)| {
         node.address.split(',').chain([node.name.as_str()]).map(str::to_owned).collect::<Vec<String>>()
@@ -77,11 +78,12 @@ pub(crate) fn known(spec: &ClusterSpec) -> Known {
     Known { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
 }
 
-/// What can't work in a spec. `running` is the stored spec of a cluster that has a control plane:
-/// what that has already is not refused, because the cluster could never be changed again.
+/// Returns the cross-field errors that cause a spec to be rejected. `running` is the stored spec if
+/// the cluster already has a control plane. Errors that it already contains are not returned,
+/// because they would block every later change.
 #[must_use]
 pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault> {
-    // Entries of lists may move, so their numbers do not count.
+    // List entries may be reordered, so ignore their indices.
     let key = |fault: &Fault| (fault.field.replace(|c: char| c.is_ascii_digit(), ""), fault.problem.clone());
     let before: std::collections::BTreeSet<_> =
         running.map(findings).unwrap_or_default().iter().map(|(_, fault)| key(fault)).collect();
@@ -93,16 +95,16 @@ pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault>
     findings(spec).into_iter().filter(is_refused).map(|(_, fault)| fault).collect()
 }
 
-/// All that is wrong or in doubt in a spec, whether it would be refused or not.
+/// Returns all cross-field findings for a spec, both errors and warnings.
 #[must_use]
 pub fn warnings(spec: &ClusterSpec) -> Vec<Fault> {
     findings(spec).into_iter().map(|(_, fault)| fault).collect()
 }
 
-/// Sentences in one message. An inventory can have one mistake in each of its rows.
+/// The maximum number of findings in one message. A node inventory can have an error in every row.
 const SHOWN_MAX: usize = 10;
 
-/// The first faults as sentences, and how many more there are.
+/// Formats the first 10 findings as messages, followed by a count of the rest.
 #[must_use]
 pub fn sentences(faults: &[Fault]) -> Vec<String> {
     let more = (faults.len() > SHOWN_MAX).then(|| format!("and {} more", faults.len() - SHOWN_MAX));

@@ -1,6 +1,6 @@
-//! A bootstrap token: a public id and a secret, `abcdef.0123456789abcdef`.
+//! Bootstrap tokens, which consist of a public ID and a secret: `abcdef.0123456789abcdef`.
 //!
-//! The form is that of `cluster-bootstrap/token/api`: `\A([a-z0-9]{6})\.([a-z0-9]{16})\z`.
+//! The format is defined by `cluster-bootstrap/token/api`: `\A([a-z0-9]{6})\.([a-z0-9]{16})\z`.
 
 use std::fmt;
 use subtle::ConstantTimeEq;
@@ -8,56 +8,57 @@ use zeroize::Zeroizing;
 
 use muster_secrets::seal::SecretText;
 
-/// Characters in a token's id.
+/// The number of characters in a token's ID.
 pub const ID_LENGTH: usize = 6;
-/// Characters in a token's secret: 36^16, about 82.7 bits.
+/// The number of characters in a token's secret. This gives 36^16 values, or about 82.7 bits.
 pub const SECRET_LENGTH: usize = 16;
 
 const SYMBOLS: &[u8; 36] = b"abcdefghijklmnopqrstuvwxyz0123456789";
 
-/// A bootstrap token. The id names Kubernetes objects and may be shown; the secret may not.
+/// A bootstrap token. The ID appears in Kubernetes object names and is safe to display, but the
+/// secret is not.
 #[derive(Clone)]
 pub struct BootstrapToken {
     id: String,
     secret: Zeroizing<String>,
 }
 
-/// Why a text is no bootstrap token. No message repeats any part of the text.
+/// An error parsing a bootstrap token. The messages never include any part of the input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// Blanks or a line end before or after the token.
+    /// The token has leading or trailing whitespace.
     #[error("the token has white space around it")]
     SurroundingSpace,
-    /// No `.` between id and secret.
+    /// There is no `.` between the ID and the secret.
     #[error("the token has no '.' between its id and its secret (expected the form abcdef.0123456789abcdef)")]
     NoDot,
     /// The id is too short or too long.
     #[error("the token's id has {found} characters, not {ID_LENGTH}")]
     IdLength {
-        /// Characters found before the dot.
+        /// The number of characters before the dot.
         found: usize,
     },
     /// The secret is too short or too long.
     #[error("the token's secret has {found} characters, not {SECRET_LENGTH}")]
     SecretLength {
-        /// Characters found after the dot.
+        /// The number of characters after the dot.
         found: usize,
     },
     /// A character of the id is not allowed.
     #[error("character {position} of the token's id is not one of a-z and 0-9")]
     IdSymbol {
-        /// Counted from 1.
+        /// The 1-based position of the invalid character in the ID.
         position: usize,
     },
     /// A character of the secret is not allowed.
     #[error("character {position} of the token's secret is not one of a-z and 0-9")]
     SecretSymbol {
-        /// Counted from 1.
+        /// The 1-based position of the invalid character in the secret.
         position: usize,
     },
 }
 
-/// The system's random source failed; nothing was made.
+/// The error returned when the system's random number generator fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the system's random source failed")]
 pub struct EntropyError;
@@ -86,7 +87,8 @@ impl BootstrapToken {
         Ok(Self { id: id.to_owned(), secret: Zeroizing::new(secret.to_owned()) })
     }
 
-    /// Makes a new token from the system's random source; every symbol is equally likely.
+    /// Generates a token of uniformly distributed characters from the system's random number
+    /// generator.
     pub fn generate() -> Result<Self, EntropyError> {
         let mut id = String::with_capacity(ID_LENGTH);
         generate_symbols(ID_LENGTH, &mut id)?;
@@ -95,17 +97,20 @@ impl BootstrapToken {
         Ok(Self { id, secret })
     }
 
-    /// The public half: part of object names and of the user name `system:bootstrap:<id>`.
+    /// Returns the public token ID, which is part of object names and of the user name
+    /// `system:bootstrap:<id>`.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// The secret half alone, as the `token-secret` of its Secret and the key of its JWS.
+    /// Returns the secret part, which is used as `token-secret` in the token's Secret and as its
+    /// JWS key.
     pub fn expose_secret(&self) -> &str {
         &self.secret
     }
 
-    /// The whole token. There is no `Display`, so that nobody prints one by accident.
+    /// Returns the full token. The type does not implement `Display`, which prevents accidental
+    /// printing.
     pub fn expose(&self) -> SecretText {
         SecretText::from(format!("{}.{}", self.id, *self.secret))
     }
@@ -126,13 +131,13 @@ impl fmt::Debug for BootstrapToken {
     }
 }
 
-/// The position, from 1, of the first character that is not in `SYMBOLS`.
+/// Returns the 1-based position of the first character that is not in `SYMBOLS`.
 fn first_foreign_symbol(text: &str) -> Option<usize> {
     text.chars().position(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit())).map(|index| index + 1)
 }
 
-/// Appends `count` random symbols. Bytes of 252 and above are drawn again: 256 is no multiple of
-/// 36, and taking the remainder of every byte would make four symbols likelier than the rest.
+/// Appends `count` random characters. Bytes of 252 and above are discarded to avoid modulo bias,
+/// because 256 is not a multiple of 36.
 fn generate_symbols(count: usize, text: &mut String) -> Result<(), EntropyError> {
     const FAIR: u8 = (256 / SYMBOLS.len() * SYMBOLS.len()) as u8;
     let mut pool = Zeroizing::new([0u8; 32]);
@@ -155,7 +160,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn tokens_that_kubeadm_generated_parse_and_come_back_unchanged() {
+    fn kubeadm_generated_tokens_round_trip() {
         let mut seen = 0;
         for line in vectors::text("tokens/token-generate-20.txt").lines() {
             let token = BootstrapToken::parse(line).unwrap();
@@ -166,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named_without_repeating_the_token() {
+    fn parse_errors_are_specific_and_omit_token() {
         for (text, error) in [
             ("", TokenError::NoDot),
             ("abcdeffedcba987654321f", TokenError::NoDot),
@@ -194,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn every_symbol_is_drawn_about_equally_often() {
+    fn generated_characters_are_uniformly_distributed() {
         let mut text = String::new();
         generate_symbols(360_000, &mut text).unwrap();
         let mut counts = BTreeMap::<char, u32>::new();
@@ -202,22 +207,22 @@ mod tests {
             *counts.entry(c).or_default() += 1;
         }
         assert_eq!(counts.len(), 36);
-        // 10,000 expected, standard deviation about 99: six of them are never seen by chance.
-        // Without the redraw the first four symbols would come out at 11,250.
+        // The expected count is 10,000 with a standard deviation of about 99, so the bounds are 6
+        // sigma. With modulo bias, the first 4 characters would each occur about 11,250 times.
         for (symbol, count) in counts {
             assert!((9_400..=10_600).contains(&count), "{symbol}: {count}");
         }
     }
 
     #[test]
-    fn debug_shows_the_id_and_not_the_secret() {
+    fn debug_shows_id_and_redacts_secret() {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         assert_eq!(format!("{token:?}"), "BootstrapToken(abcdef.[redacted])");
     }
 
     proptest! {
         #[test]
-        fn exactly_the_texts_of_kubeadms_form_parse(text in "[a-zA-Z0-9.\\n -]{0,30}|[a-z0-9]{6}\\.[a-z0-9]{16}") {
+        fn parser_accepts_exactly_kubeadm_token_format(text in "[a-zA-Z0-9.\\n -]{0,30}|[a-z0-9]{6}\\.[a-z0-9]{16}") {
             let ok = |s: &str| s.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
             let expected = text.len() == 23 && text.as_bytes()[6] == b'.' && ok(&text[..6]) && ok(&text[7..]);
             prop_assert_eq!(BootstrapToken::parse(&text).is_ok(), expected);

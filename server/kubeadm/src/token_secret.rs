@@ -1,4 +1,4 @@
-//! The Secret that makes a bootstrap token known to a cluster: `bootstrap-token-<id>` in
+//! The Secret that registers a bootstrap token with a cluster: `bootstrap-token-<id>` in
 //! `kube-system`.
 
 use base64::Engine as _;
@@ -10,55 +10,57 @@ use super::group::BootstrapGroup;
 use super::redacted::SecretManifest;
 use super::token::BootstrapToken;
 
-/// Where bootstrap tokens live.
+/// The namespace of bootstrap token Secrets.
 pub const NAMESPACE: &str = "kube-system";
 
-/// What a token may be used for.
+/// The allowed usages of a bootstrap token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Usages {
-    /// The bootstrap signer signs `cluster-info` with it: needed for discovery by token, and each
-    /// such token adds a signature to `cluster-info`.
+    /// Whether the bootstrap signer signs `cluster-info` with the token. Required for token
+    /// discovery. Each such token adds a signature to `cluster-info`.
     pub signing: bool,
-    /// The API server accepts it as a bearer token: needed for the TLS bootstrap.
+    /// Whether the API server accepts the token as a bearer token. Required for TLS bootstrapping.
     pub authentication: bool,
 }
 
 impl Usages {
-    /// kubeadm's default.
+    /// Signing and authentication, which is kubeadm's default.
     pub const BOTH: Self = Self { signing: true, authentication: true };
-    /// Muster's default for a node's own token: discovery is by file, so nothing needs to be
-    /// signed.
+    /// Authentication only, which is Muster's default for a node's token. File discovery needs no
+    /// signature.
     pub const AUTHENTICATION: Self = Self { signing: false, authentication: true };
-    /// No usages: for the token that owns `kubeadm-certs`, whose expiry deletes that Secret.
+    /// No usages. Used for the token that owns `kubeadm-certs`, whose expiry deletes that Secret.
     pub const NONE: Self = Self { signing: false, authentication: false };
 
-    /// The names in kubeadm's configuration files, in its order.
+    /// Returns the names of the enabled usages, spelled and ordered as in kubeadm's configuration
+    /// files.
     pub fn names(self) -> Vec<&'static str> {
         let named = [(self.signing, "signing"), (self.authentication, "authentication")];
         named.into_iter().filter(|(set, _)| *set).map(|(_, name)| name).collect()
     }
 }
 
-/// What a token's Secret says beside the token.
+/// The contents of a bootstrap token Secret, other than the token itself.
 #[derive(Debug, Clone)]
 pub struct TokenSecret {
-    /// What the token is good for.
+    /// The token's allowed usages.
     pub usages: Usages,
-    /// Groups it authenticates as, besides `system:bootstrappers`.
+    /// The groups that the token authenticates as, in addition to `system:bootstrappers`.
     pub groups: Vec<BootstrapGroup>,
-    /// When the token cleaner deletes it; whole seconds count. `None` never expires.
+    /// The time at which the token cleaner deletes the Secret, truncated to seconds. `None` means
+    /// that the token never expires.
     pub expires: Option<Timestamp>,
-    /// For people who list tokens; never a secret.
+    /// A description shown in token listings. It must not contain secrets.
     pub description: Option<String>,
 }
 
-/// A combination that the API server would not honour.
+/// The error returned when a token has groups but lacks the `authentication` usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("groups are of use only to a token with usage authentication")]
 pub struct GroupsWithoutAuthentication;
 
 impl TokenSecret {
-    /// The Secret of `token`.
+    /// Builds the Secret manifest for `token`.
     pub fn manifest(&self, token: &BootstrapToken) -> Result<SecretManifest, GroupsWithoutAuthentication> {
         if !self.groups.is_empty() && !self.usages.authentication {
             return Err(GroupsWithoutAuthentication);
@@ -93,13 +95,13 @@ impl TokenSecret {
     }
 }
 
-/// The name of the Secret of the token with this id.
+/// Returns the Secret name for a token ID.
 pub fn object_name(token_id: &str) -> String {
     format!("bootstrap-token-{token_id}")
 }
 
-/// `2026-11-23T02:40:23Z`: what kubeadm writes. The token cleaner parses RFC 3339, fractions would
-/// be noise.
+/// Formats a time as kubeadm does: RFC 3339 without fractional seconds, such as
+/// `2026-11-23T02:40:23Z`.
 fn rfc3339_seconds(time: Timestamp) -> String {
     time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
@@ -109,7 +111,7 @@ mod tests {
     use super::super::{certs_secret, vectors};
     use super::*;
 
-    /// The vector without what the API server added.
+    /// Loads a test vector and removes the metadata that the API server added.
     fn as_sent(name: &str) -> Value {
         let mut secret = vectors::yaml(name);
         let metadata = secret["metadata"].as_object_mut().unwrap();
@@ -118,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn the_secret_equals_kubeadms_own() {
+    fn token_secret_matches_kubeadm() {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages::BOTH,
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_owner_of_kubeadm_certs_has_no_usage() {
+    fn kubeadm_certs_owner_token_has_no_usages() {
         let token = BootstrapToken::parse("66mrsb.n7b9etwqzlmv0jj2").unwrap();
         let secret = TokenSecret {
             usages: Usages::NONE,
@@ -148,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_need_the_authentication_usage() {
+    fn groups_require_authentication_usage() {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages { signing: true, authentication: false },
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_without_expiry_says_nothing_of_it() {
+    fn non_expiring_token_omits_expiration_key() {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret { usages: Usages::AUTHENTICATION, groups: vec![], expires: None, description: None };
         let manifest = secret.manifest(&token).unwrap();

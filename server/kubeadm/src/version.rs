@@ -1,24 +1,25 @@
-//! Kubernetes versions: which are supported, which configuration API they read, and which may be
-//! mixed.
+//! Kubernetes versions: the supported range, the kubeadm configuration API of each, and the version
+//! skew rules.
 
 use std::cmp::Ordering;
 use std::fmt;
 
-/// The oldest minor version that Muster renders for (kubeadm's `v1beta2`).
+/// The oldest Kubernetes minor version that Muster supports (kubeadm API `v1beta2`).
 pub const OLDEST_MINOR: u32 = 20;
-/// The newest minor version whose kubeadm sources were checked.
+/// The newest Kubernetes minor version whose kubeadm sources Muster was checked against.
 pub const NEWEST_MINOR: u32 = 36;
-/// The minor versions on which Muster has formed clusters. A test compares this with the table in
-/// docs/lab.md.
+/// The Kubernetes minor versions that Muster was tested with. A test compares this list with the
+/// table in docs/lab.md.
 pub const TRIED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
-/// How many minor versions a kubelet may be older than kubeadm.
+/// The maximum number of minor versions by which a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
-/// How many minor versions a cluster may be older than the kubeadm that joins it.
+/// The maximum number of minor versions by which a cluster may be older than the kubeadm that joins
+/// it.
 const CLUSTER_SKEW: u32 = 1;
 
-/// A Kubernetes version such as `v1.36.2`, `v1.37.0-rc.1` or `v1.34.3+fips.1`. It is printed as it
-/// was written, because kubeadm makes the images' tags of it. What follows a `+` does not count in
-/// comparisons, as in semantic versioning.
+/// A Kubernetes version such as `v1.36.2`, `v1.37.0-rc.1` or `v1.34.3+fips.1`. Suffixes are
+/// preserved when printing, because kubeadm derives image tags from them. As in semantic
+/// versioning, build metadata after `+` is ignored in comparisons.
 #[derive(Debug, Clone)]
 pub struct KubernetesVersion {
     minor: u32,
@@ -27,73 +28,74 @@ pub struct KubernetesVersion {
     build: Option<String>,
 }
 
-/// Why a text is no version that Muster can work with.
+/// An error for a malformed or unsupported Kubernetes version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionError {
-    /// Not of the form.
+    /// The version string is malformed.
     #[error("{0:?} is no Kubernetes version (expected the form v1.{NEWEST_MINOR}.2, or v1.{NEWEST_MINOR}.2+vendor.1)")]
     Form(String),
-    /// Well-formed, but too old.
+    /// The version is older than the oldest supported one.
     #[error("Kubernetes {0} is not supported; the oldest supported version is 1.{OLDEST_MINOR}")]
     TooOld(KubernetesVersion),
 }
 
-/// Something that works or may work, but that an operator should hear of.
+/// A non-fatal version issue to report to the user.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionWarning {
-    /// No cluster of that minor version was ever formed in a test.
+    /// Muster was not tested with this minor version.
     #[error("Muster was not tried with Kubernetes 1.{}: it may work (docs/lab.md has the versions on which it was seen to)", .0.minor)]
     Untried(KubernetesVersion),
-    /// kubeadm says the same and goes on.
+    /// kubeadm is older than the cluster. kubeadm itself also only warns about this.
     #[error("kubeadm {kubeadm} is older than the cluster's {control_plane}")]
     KubeadmOlder {
-        /// The machine's kubeadm.
+        /// The machine's kubeadm version.
         kubeadm: KubernetesVersion,
-        /// The cluster.
+        /// The cluster's control-plane version.
         control_plane: KubernetesVersion,
     },
 }
 
-/// Versions that must not be mixed.
+/// An unsupported version skew between a machine and its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SkewError {
-    /// Kubernetes does not support it, and `kubeadm join` does not notice.
+    /// The kubelet is newer than the control plane. Kubernetes does not support this, and `kubeadm
+    /// join` does not detect it.
     #[error("kubelet {kubelet} is newer than the control plane's {control_plane}")]
     KubeletNewer {
-        /// The machine's kubelet.
+        /// The machine's kubelet version.
         kubelet: KubernetesVersion,
-        /// The cluster.
+        /// The cluster's control-plane version.
         control_plane: KubernetesVersion,
     },
-    /// kubeadm's preflight refuses it.
+    /// The kubelet is too old for kubeadm, whose preflight checks would reject it.
     #[error("kubelet {kubelet} is more than {KUBELET_SKEW} minor versions older than kubeadm {kubeadm}")]
     KubeletTooOld {
-        /// The machine's kubelet.
+        /// The machine's kubelet version.
         kubelet: KubernetesVersion,
-        /// The machine's kubeadm.
+        /// The machine's kubeadm version.
         kubeadm: KubernetesVersion,
     },
-    /// kubeadm refuses to join or make a cluster that old.
+    /// The cluster version is too old for this kubeadm to create or join.
     #[error(
         "kubeadm {kubeadm} cannot work with the cluster's {control_plane}: it reaches back {CLUSTER_SKEW} minor version"
     )]
     ClusterTooOld {
-        /// The machine's kubeadm.
+        /// The machine's kubeadm version.
         kubeadm: KubernetesVersion,
-        /// The cluster.
+        /// The cluster's control-plane version.
         control_plane: KubernetesVersion,
     },
 }
 
 impl KubernetesVersion {
-    /// Parses `v1.36.2`. The `v` may be missing; a pre-release (`-rc.1`) and build metadata
-    /// (`+fips.1`) are kept.
+    /// Parses a version such as `v1.36.2`. The `v` is optional. A pre-release (`-rc.1`) and build
+    /// metadata (`+fips.1`) are preserved.
     pub fn parse(text: &str) -> Result<Self, VersionError> {
         parse_parts(text).ok_or_else(|| VersionError::Form(text.to_owned()))
     }
 
-    /// Parses a cluster's version and refuses what Muster cannot render for. A minor version that
-    /// was not tried is accepted with a warning.
+    /// Parses a cluster's version and rejects it if Muster does not support it. An untested minor
+    /// version is accepted with a warning.
     pub fn parse_supported(text: &str) -> Result<(Self, Option<VersionWarning>), VersionError> {
         let version = Self::parse(text)?;
         if version.minor < OLDEST_MINOR {
@@ -104,29 +106,31 @@ impl KubernetesVersion {
         Ok((version, warning))
     }
 
-    /// The minor version: 36 of `v1.36.2`.
+    /// Returns the minor version, such as 36 for `v1.36.2`.
     pub fn minor(&self) -> u32 {
         self.minor
     }
 
-    /// The patch version: 2 of `v1.36.2`.
+    /// Returns the patch version, such as 2 for `v1.36.2`.
     pub fn patch(&self) -> u32 {
         self.patch
     }
 
-    /// Whether both are builds of one release. Vendors also use the place of a pre-release for
-    /// their suffix (`-eks-1-34-7`), and their programs often say another one than their images.
+    /// Checks whether both versions have the same minor and patch numbers. Suffixes are ignored,
+    /// because vendors also put theirs in the pre-release part (`-eks-1-34-7`), and their binaries
+    /// often report a different suffix than their image tags.
     pub fn is_same_release(&self, other: &Self) -> bool {
         (self.minor, self.patch) == (other.minor, other.patch)
     }
 
-    /// Whether it has a suffix that Kubernetes' own releases never have.
+    /// Checks whether the version has a vendor suffix, one that upstream Kubernetes releases never
+    /// use.
     pub fn is_vendors(&self) -> bool {
         let is_own = |pre: &String| ["alpha.", "beta.", "rc."].iter().any(|own| pre.starts_with(own));
         self.build.is_some() || !self.pre_release.iter().all(is_own)
     }
 
-    /// The configuration API that this kubeadm reads without complaint.
+    /// Returns the kubeadm configuration API that this version reads without deprecation warnings.
     pub fn config_api(&self) -> ConfigApi {
         match self.minor {
             ..=21 => ConfigApi::V1Beta2,
@@ -136,7 +140,7 @@ impl KubernetesVersion {
     }
 }
 
-/// `[v]1.MINOR.PATCH[-PRE][+BUILD]`.
+/// Parses `[v]1.MINOR.PATCH[-PRE][+BUILD]`.
 fn parse_parts(text: &str) -> Option<KubernetesVersion> {
     let text = text.strip_prefix('v').unwrap_or(text);
     let (text, build) = text.split_once('+').map_or((text, None), |(text, build)| (text, Some(build)));
@@ -160,7 +164,7 @@ fn parse_parts(text: &str) -> Option<KubernetesVersion> {
     }
 }
 
-/// A decimal number without sign or leading zeros.
+/// Parses a decimal number without a sign or leading zeros.
 fn number(text: &str) -> Option<u32> {
     let canonical = text == "0" || !text.starts_with('0');
     let digits = text.bytes().all(|b| b.is_ascii_digit());
@@ -190,7 +194,7 @@ impl PartialOrd for KubernetesVersion {
 }
 
 impl Ord for KubernetesVersion {
-    /// Semantic versioning's order: a pre-release comes before its release.
+    /// Orders by semantic versioning: a pre-release comes before its release.
     fn cmp(&self, other: &Self) -> Ordering {
         let numbers = (self.minor, self.patch).cmp(&(other.minor, other.patch));
         numbers.then_with(|| match (&self.pre_release, &other.pre_release) {
@@ -202,9 +206,9 @@ impl Ord for KubernetesVersion {
     }
 }
 
-/// An identifier of a pre-release in comparable form: numbers come before words, and compare as
-/// numbers. A number too large for 64 bits compares as a word, and the text breaks ties, so that
-/// the order agrees with equality.
+/// Returns the sort key of a pre-release identifier. Numbers compare numerically and sort before
+/// words. A number too large for 64 bits sorts as a word, and the text breaks ties, so that the
+/// order is consistent with equality.
 fn identifier(text: &str) -> (bool, u64, &str) {
     match text.parse() {
         Ok(number) => (false, number, text),
@@ -212,7 +216,7 @@ fn identifier(text: &str) -> (bool, u64, &str) {
     }
 }
 
-/// A version of kubeadm's configuration files.
+/// An API version of kubeadm's configuration files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigApi {
     /// Kubernetes 1.20 and 1.21.
@@ -224,7 +228,7 @@ pub enum ConfigApi {
 }
 
 impl ConfigApi {
-    /// The `apiVersion` of a document.
+    /// Returns the `apiVersion` string, such as `kubeadm.k8s.io/v1beta4`.
     pub fn api_version(self) -> &'static str {
         match self {
             Self::V1Beta2 => "kubeadm.k8s.io/v1beta2",
@@ -233,7 +237,7 @@ impl ConfigApi {
         }
     }
 
-    /// The minor version of Kubernetes that Muster starts to use it with.
+    /// Returns the first Kubernetes minor version for which Muster uses this API.
     pub fn first_minor(self) -> u32 {
         match self {
             Self::V1Beta2 => OLDEST_MINOR,
@@ -244,7 +248,7 @@ impl ConfigApi {
 }
 
 /// Checks the version skew between a machine and its cluster. Returns a warning for a skew that is
-/// allowed but unusual. Only minor versions count, as in Kubernetes' own policy.
+/// allowed but unusual. Only minor versions are compared, as in the Kubernetes version skew policy.
 pub fn check_skew(
     control_plane: &KubernetesVersion,
     kubeadm: &KubernetesVersion,

@@ -13,26 +13,26 @@ use serde::{Deserialize, Serialize};
 
 pub use muster_state::record::AuditRecord;
 
-/// Maximum line length. A record's texts take at most 2 KiB, a signature's certificates about as
-/// much.
+/// The maximum line length in bytes. A record's text fields take at most 2 KiB, and a signature's
+/// certificates about the same.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 
-/// The final line: the head of the log, signed by a voter.
+/// The final line of an audit log export: the head of the log, signed by a voter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignedHead {
-    /// The fleet's id.
+    /// The fleet ID.
     pub fleet: String,
-    /// Sequence of the last record.
+    /// The sequence number of the last record.
     pub last: u64,
-    /// SHA-256 of its line.
+    /// The SHA-256 digest of the last record's line.
     pub head: Digest,
-    /// When it was signed, milliseconds since 1970.
+    /// The signing time, in milliseconds since the Unix epoch.
     pub signed_ms: u64,
-    /// The voter's certificates, DER, its own first.
+    /// The voter's certificate chain in DER, leaf first.
     chain: Vec<Bytes>,
-    /// ECDSA P-256 with SHA-256 (ASN.1) over `muster/audit-head/v1`, a zero, and the fields above
-    /// but `chain` as a JSON list.
+    /// An ECDSA P-256 signature with SHA-256 (ASN.1). It covers `muster/audit-head/v1`, a zero
+    /// byte, and a JSON list of the fields above except `chain`.
     signature: Bytes,
 }
 
@@ -40,7 +40,7 @@ impl SignedHead {
     /// Signs the head of the log with this server's key.
     ///
     /// # Errors
-    /// If the server's key can't sign.
+    /// Returns an [`IdentityError`] if signing fails.
     pub fn sign(
         identity: &IdentityCell,
         fleet: &str,
@@ -52,13 +52,13 @@ impl SignedHead {
         Ok(Self { fleet: fleet.to_owned(), last, head, signed_ms, chain, signature: Bytes(signature) })
     }
 
-    /// The head as one line of JSON, without a newline.
+    /// Serializes the signed head as one line of JSON, without a trailing newline.
     pub fn line(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// Verifies the signature and returns the signer's id. It must have been a voter of the fleet
-    /// with this pin at the time of signing.
+    /// Verifies the signature and returns the signer's ID. At signing time, the signer must have
+    /// been a voter of the fleet whose root CA matches `pin`.
     fn check(&self, pin: Pin) -> Result<String, VerifyError> {
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).expecting_fleet(&self.fleet);
         let chain = self.chain.iter().map(|der| der.0.clone()).collect();
@@ -74,19 +74,19 @@ fn signed(fleet: &str, last: u64, head: Digest, signed_ms: u64) -> Vec<u8> {
     serde_json::to_vec(&(fleet, last, head, signed_ms)).unwrap_or_default()
 }
 
-/// The result of verifying an export.
+/// The result of successfully verifying an audit log export.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verified {
-    /// The signed line: how many records there are, and who says so.
+    /// The signed head, which includes the number of records.
     pub head: SignedHead,
-    /// Number of the voter that signed.
+    /// The ID of the voter that signed the export.
     pub server: String,
 }
 
-/// Why an export failed verification.
+/// An error verifying an audit log export.
 #[derive(Debug, thiserror::Error)]
 pub enum AuditError {
-    /// It can't be read.
+    /// The export could not be read.
     #[error(transparent)]
     Io(#[from] io::Error),
     /// A line is not an audit record, or is too long.
@@ -95,31 +95,32 @@ pub enum AuditError {
     /// A line breaks the hash chain.
     #[error("line {0} does not follow from the one before it: a line was changed, removed, added or moved there")]
     Broken(u64),
-    /// The last lines are missing.
+    /// The export is truncated: the signed final line is missing.
     #[error("it ends without the line that a voter has signed: it was cut off")]
     Cut,
-    /// Something follows the signed line.
+    /// There is data after the signed line.
     #[error("line {0} comes after the one that a voter has signed")]
     Trailing(u64),
     /// The signed line belongs to a different log.
     #[error("the line that a voter has signed is for {last} records, and there are {found}, or others")]
     OtherHead {
-        /// How many records the signed line is for.
+        /// The number of records that the signature covers.
         last: u64,
-        /// How many records stand before it.
+        /// The number of records in the export.
         found: u64,
     },
-    /// The signature is not from a voter of that fleet.
+    /// The signature is not from a voter of the expected fleet.
     #[error(
         "the last line was not signed by a voter of that fleet: {0}; if the fleet has exchanged its root since, give the pin of that time with --ca"
     )]
     Signature(#[from] VerifyError),
 }
 
-/// Reads a whole export of the fleet with that pin, from its first record on.
+/// Verifies a complete audit log export, starting at its first record, for the fleet whose root CA
+/// matches `pin`.
 ///
 /// # Errors
-/// [`AuditError`] names the first line that is wrong.
+/// Returns an [`AuditError`] for the first invalid line, or if the signature is missing or invalid.
 pub fn verify(mut export: impl BufRead, pin: Pin) -> Result<Verified, AuditError> {
     let (mut last, mut head, mut found) = (0, Digest([0; 32]), None::<SignedHead>);
     for number in 1.. {

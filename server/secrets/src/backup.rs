@@ -1,17 +1,18 @@
-//! Backups: everything needed to restore a fleet elsewhere, in one file that only the operator's
-//! key opens.
+//! Fleet backups: everything needed to restore a fleet elsewhere, in one file that only the
+//! administrator's backup key can decrypt.
 //!
 //! ```text
-//! the command line makes a key pair ──public half──> a voter seals state and data keys to it
-//!        │                                                       │ header, chunks
-//!        └─ private half, under a passphrase or key file ──> file <┘
+//! the CLI generates a key pair ──public key──> a voter encrypts state and data keys to it
+//!    │                                                       │ header, chunks
+//!    └─ private key, under a passphrase or key file ──> file <┘
 //! ```
 //!
-//! In reading order: [`archive`] (what a voter seals and who opens it), [`key`] (what the operator
-//! keeps), [`file`] (the bytes on disk), [`enclosed`] (snapshots of etcd in it). Plaintext is in
-//! memory only, here as on the server.
+//! [`archive`] encrypts and decrypts the contents, [`key`] handles the administrator's key,
+//! [`file`] defines the on-disk format, and [`enclosed`] adds etcd snapshots to it. Plaintext
+//! exists only in memory, on both the client and the server.
 //!
-//! Deliberately absent: sockets, and what becomes of the contents (`operations::restore_fleet`).
+//! This module does no networking and does not restore the contents (see
+//! `operations::restore_fleet`).
 
 pub mod archive;
 pub mod enclosed;

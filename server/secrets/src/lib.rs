@@ -1,11 +1,17 @@
-//! Keys and certificates. Muster generates them and seals them before they are stored; the complete
-//! set leaves the fleet only in an operator's backup.
+//! Keys, certificates and encryption for a Muster fleet.
 //!
-//! [`pki`] makes and checks certificates, [`seal`] encrypts every secret before it enters the log,
-//! [`backup`] writes all of a fleet into one file that only the operator's key opens, and [`audit`]
-//! checks a copy of the audit log.
+//! Muster generates its keys and seals them before they are stored. The complete set leaves the
+//! fleet only in an encrypted backup.
 //!
-//! Deliberately absent: who may see a secret, sockets, and storing anything.
+//! - [`pki`] issues, checks and imports certificates, for both the fleet and its Kubernetes
+//!   clusters.
+//! - [`seal`] encrypts every secret with a data key before it enters the Raft log. Each voter
+//!   stores the data keys wrapped with its own seal key.
+//! - [`backup`] writes the fleet's state and data keys to one file that only the administrator's
+//!   backup key can decrypt.
+//! - [`audit`] signs and verifies exports of the audit log.
+//!
+//! Authorization, networking and state storage are outside the scope of this crate.
 
 pub mod audit;
 pub mod backup;

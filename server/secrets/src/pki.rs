@@ -1,13 +1,13 @@
 //! Certificates that Muster issues, checks and imports.
 //!
-//! Reading order: the fleet's own CAs (`fleet`, with their certificates in `anchors`) and what they
-//! issue (`issue`, `request`); the PKI of a new Kubernetes cluster, generated before any machine
-//! exists (`cluster`); the PKI of an existing cluster (`import`, and `kubeconfig` for access to its
-//! API). Time is always a parameter, in milliseconds since 1970. Keys are returned only as secret
-//! types, for the caller to seal.
+//! `fleet` holds the fleet's own CAs and `anchors` their certificates. `issue` and `request` issue
+//! leaf certificates from them. `cluster` generates the PKI of a new Kubernetes cluster before any
+//! machine exists. `import` reads the PKI of an existing cluster, and `kubeconfig` the credentials
+//! for its API.
 //!
-//! Deliberately absent: verifying peers (`muster-trust` does that for both ends) and storing
-//! anything.
+//! The current time is always a parameter, in milliseconds since the Unix epoch. Keys are returned
+//! only as secret types, for the caller to seal. This module stores nothing, and peer verification
+//! is implemented in `muster-trust`.
 
 mod anchors;
 mod certificate;

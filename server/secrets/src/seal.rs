@@ -1,11 +1,11 @@
 //! Encryption of every secret before it enters the Raft log.
 //!
-//! Reading order: secrets in memory (`secret`); where a server's seal key comes from (`key_source`,
-//! `seal_key`); how it wraps data keys and the server's own secrets (`wrapping`, `data_key`); how
-//! data keys are given to another voter (`handover`); how the state stores them (`stored`); and how
-//! they seal secrets (`sealer`).
+//! `secret` has the in-memory secret types. `key_source` and `seal_key` load a server's seal key,
+//! which wraps the data keys and the server's own secrets (`wrapping`, `data_key`). `handover`
+//! transfers data keys to another voter, and `stored` defines their format in the replicated state.
+//! `sealer` uses them to encrypt secrets.
 //!
-//! Deliberately absent: who may see a secret. That is decided in the log, before anything here is
+//! This module does no authorization. Access to a secret is decided in the Raft log before it is
 //! called.
 
 mod aead;

@@ -1,4 +1,4 @@
-//! Three servers, one of which goes another way behind everybody's back.
+//! Tests divergence detection by corrupting replicas in a group of 3 servers.
 
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
@@ -16,7 +16,7 @@ use tokio::task::AbortHandle;
 use super::*;
 use crate::operations::found_fleet;
 
-/// A process of which only its end is of interest.
+/// A simulated process that only records why it was terminated.
 #[derive(Default)]
 struct Process(Mutex<Vec<String>>);
 
@@ -74,7 +74,7 @@ async fn open(mesh: &Mesh<State>, id: ServerId) -> Server {
     Server { consensus, ledger, process: Arc::default(), _home: home }
 }
 
-/// A founded fleet of so many voters, which compare themselves.
+/// Starts an initialised fleet of `voters` voters, each running the consistency check.
 async fn mk_group(voters: u8) -> Group {
     let mesh = Mesh::default();
     let mut servers = Vec::new();
@@ -127,7 +127,8 @@ impl Group {
         self.servers[server].process.0.lock().unwrap().first().cloned()
     }
 
-    /// Writes through a server that nobody tampered with until enough windows have ended.
+    /// Proposes entries through server `from` until `windows` windows have ended or that server
+    /// stops.
     async fn write(&self, from: usize, windows: u64) {
         let ledger = &self.servers[from].ledger;
         let until = ledger.status().applied_index.unwrap_or(0) + windows * 256;
@@ -150,14 +151,14 @@ impl Group {
     }
 }
 
-/// A fault of memory in something that nobody touches.
+/// Simulates memory corruption in a field that no command modifies.
 fn spoil(server: &Server, by: u64) {
     server.consensus.tamper(|state| state.servers.get_mut(&1).unwrap().requested_ms += by);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn replicas_with_the_same_state_go_on() {
+async fn consistent_replicas_keep_running() {
     let group = mk_group(3).await;
     group.write(0, 3).await;
     let decided =
@@ -168,8 +169,8 @@ async fn replicas_with_the_same_state_go_on() {
     group.end().await;
 }
 
-/// The part of the sample in which server 1's record lies comes round once in 64 windows, so it is
-/// touched here.
+/// Corrupts one replica and asserts that only that server stops. Server 1's record is sampled only
+/// once in 64 windows, so the test updates it to get it hashed.
 async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
     let group = mk_group(3).await;
     let leader = until(|| {
@@ -195,19 +196,19 @@ async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_follower_that_goes_another_way_is_stopped_and_no_other() {
+async fn only_diverged_follower_is_stopped() {
     goes_another_way_and_is_stopped(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_leader_that_goes_another_way_is_stopped_and_no_other() {
+async fn only_diverged_leader_is_stopped() {
     goes_another_way_and_is_stopped(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn one_that_hears_the_verdict_together_with_its_window_still_says_that_it_differs() {
+async fn lagging_diverged_server_reports_hash_before_stopping() {
     let group = mk_group(3).await;
     group.mesh.isolate(3);
     spoil(&group.servers[2], 1);
@@ -222,7 +223,7 @@ async fn one_that_hears_the_verdict_together_with_its_window_still_says_that_it_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn where_no_majority_agrees_all_stop() {
+async fn all_voters_stop_when_no_majority_agrees() {
     let group = mk_group(3).await;
     spoil(&group.servers[0], 1);
     spoil(&group.servers[1], 2);

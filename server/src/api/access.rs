@@ -1,22 +1,24 @@
-//! Who may call what. Default is deny: a path without a row is refused, and a test fails for an RPC
-//! without a row.
+//! Authorization of RPCs by listener and role.
+//!
+//! Access is denied by default: a path that is not in the table is rejected, and a test fails if an
+//! RPC has no entry.
 
 use muster_state::record::OperatorRole;
 
-/// A listener, and with it the role of its callers.
+/// A gRPC listener, which determines the kind of client that may connect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listener {
-    /// 9443: anybody; proves itself within the call.
+    /// Port 9443: any client. Clients authenticate inside the RPC.
     Enrolment,
-    /// 9444: node certificates.
+    /// Port 9444: clients with a node certificate.
     Nodes,
-    /// 9445: operator certificates.
+    /// Port 9445: clients with a user certificate.
     Operators,
-    /// 9446: server certificates.
+    /// Port 9446: clients with a server certificate.
     Peers,
 }
 
-/// Every RPC and the one listener that serves it.
+/// Maps each RPC path to the only listener that serves it.
 const TABLE: &[(&str, Listener)] = &[
     ("/muster.enrolment.v1.EnrolmentService/Enrol", Listener::Enrolment),
     ("/muster.enrolment.v1.EnrolmentService/JoinServer", Listener::Enrolment),
@@ -89,8 +91,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.internal.raft.v1.PeerService/Tunnel", Listener::Peers),
 ];
 
-/// The calls that operators without the administrator role may make. All others need an
-/// administrator.
+/// The RPCs that non-administrator roles may call. All other RPCs require an administrator.
 const ROLES: &[(OperatorRole, &[&str])] = &[
     (
         OperatorRole::Look,
@@ -113,31 +114,31 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
             // These two affect only the caller.
             "RenewOperator",
             "CreateDashboardLink",
-            // The rights of the certificate follow from the role.
+            // The certificate's permissions are derived from the caller's role.
             "IssueClusterCertificate",
         ],
     ),
-    // The kind of a job may ask for more.
+    // Some job kinds require a higher role.
     (
         OperatorRole::Approve,
         &["OrderJob", "CancelJob", "ApproveNode", "DenyNode", "RetryNode", "LockNode", "UnlockNode"],
     ),
 ];
 
-/// The role that an operator needs to call this path.
+/// Returns the minimum role required to call the RPC at `path`.
 pub fn role_for(path: &str) -> OperatorRole {
     let call = path.rsplit('/').next().unwrap_or_default();
     let row = ROLES.iter().find(|(_, calls)| calls.contains(&call));
     row.map_or(OperatorRole::Administer, |(role, _)| *role)
 }
 
-/// The name of the RPC at this path, if there is one. It comes from the table, never from the
-/// caller.
+/// Returns the name of the RPC at `path`, if it exists. The name comes from a static table, never
+/// from client input.
 pub fn call_at(path: &str) -> Option<&'static str> {
     TABLE.iter().find(|(row, _)| *row == path).and_then(|(row, _)| row.rsplit('/').next())
 }
 
-/// May this path be called on this listener?
+/// Checks whether `listener` serves the RPC at `path`.
 pub fn allows(listener: Listener, path: &str) -> bool {
     TABLE.iter().any(|(row, on)| *row == path && *on == listener)
 }
@@ -152,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rpc_has_exactly_one_row() {
+    fn every_rpc_has_exactly_one_access_entry() {
         let files = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET).expect("our own descriptors");
         let rpcs: BTreeSet<String> = files
             .file
@@ -169,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_only_looks_or_approves_changes_nothing_else() {
+    fn non_admin_roles_are_limited_to_listed_rpcs() {
         for (_, calls) in ROLES {
             for call in *calls {
                 let path = format!("/muster.admin.v1.AdminService/{call}");
@@ -186,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_may_watch_may_list_each_kind_that_a_watch_shows() {
+    fn watch_role_can_list_every_watched_kind() {
         use muster_proto::admin::v1::Kind;
         let role = |call: &str| role_for(&format!("/muster.admin.v1.AdminService/{call}"));
         for kind in (1..).map_while(|number| Kind::try_from(number).ok()) {
@@ -196,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_row_is_refused_everywhere() {
+    fn unlisted_rpc_is_rejected_on_every_listener() {
         for listener in [Listener::Enrolment, Listener::Nodes, Listener::Operators, Listener::Peers] {
             assert!(!allows(listener, "/muster.admin.v1.AdminService/Anything"));
             assert!(!allows(listener, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"));

@@ -1,4 +1,4 @@
-//! The operators' API. Every call is parsed, handed on and rendered; one file per group of calls.
+//! The admin API for users. Each submodule handles one group of RPCs.
 
 mod approval;
 mod audit;
@@ -51,9 +51,9 @@ use stream::Streamed;
 
 type RpcResult<T> = Result<Response<T>, Status>;
 
-/// The operators' service.
+/// The implementation of the `AdminService` gRPC service.
 pub struct Admin {
-    /// What the server holds.
+    /// The shared server state.
     pub server: Server,
 }
 

@@ -1,4 +1,5 @@
-//! Who calls, from the connection and nothing else.
+//! Identifies the caller of an RPC. The identity comes only from the connection, never from the
+//! request body.
 
 use std::net::IpAddr;
 
@@ -8,48 +9,51 @@ use tonic::{Request, Status};
 
 use super::listener::Connection;
 
-/// A node, by its certificate.
+/// A node, identified by its client certificate.
 #[derive(Clone, Debug)]
 pub struct NodeCaller {
-    /// Its id.
+    /// The node id.
     pub id: NodeId,
-    /// SHA-256 of the SPKI of the key it holds.
+    /// The SHA-256 digest of the certificate's SPKI.
     pub key: Digest,
 }
 
-/// An operator, by its certificate.
+/// A user, identified by their client certificate.
 #[derive(Clone, Debug)]
 pub struct OperatorCaller {
-    /// SPIFFE id, for the audit trail and for telling retries apart.
+    /// The SPIFFE id, used in the audit log and to scope request ids.
     pub spiffe: String,
-    /// The name in it.
+    /// The user name from the SPIFFE id.
     pub name: String,
 }
 
-/// The node that calls.
+/// Returns the calling node, or `UNAUTHENTICATED` if the caller has no node certificate.
 pub fn node<T>(request: &Request<T>) -> Result<NodeCaller, Status> {
     let peer = peer(request, Role::Node)?;
     Ok(NodeCaller { id: peer.spiffe.id().into(), key: Digest(*peer.spki_fingerprint.as_bytes()) })
 }
 
-/// The operator who calls.
+/// Returns the calling user, or `UNAUTHENTICATED` if the caller has no user certificate.
 pub fn operator<T>(request: &Request<T>) -> Result<OperatorCaller, Status> {
     let spiffe = &peer(request, Role::Operator)?.spiffe;
     Ok(OperatorCaller { spiffe: spiffe.to_string(), name: spiffe.id().to_owned() })
 }
 
-/// All that the certificate of the operator who calls says.
+/// Returns the details of the calling user's certificate, or `UNAUTHENTICATED` if the caller has no
+/// user certificate.
 pub fn operators_peer<T>(request: &Request<T>) -> Result<&Peer, Status> {
     peer(request, Role::Operator)
 }
 
-/// The address that calls.
+/// Returns the caller's IP address.
 pub fn address<T>(request: &Request<T>) -> Option<IpAddr> {
     Some(request.extensions().get::<Connection>()?.remote.ip())
 }
 
-/// The listener has verified the role already; asked again here so that a service mounted on the
-/// wrong listener answers nobody.
+/// Returns the caller's certificate details if the certificate has `role`.
+///
+/// The listener has already verified the role. This second check makes a service that is mounted on
+/// the wrong listener reject all calls.
 fn peer<T>(request: &Request<T>, role: Role) -> Result<&Peer, Status> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.as_deref());
     peer.filter(|peer| peer.spiffe.role() == role)

@@ -1,5 +1,5 @@
-//! Journey A: an unknown machine proves who it is and receives a certificate. A server that wants
-//! to join does so in [`server`].
+//! The enrolment service, through which a new machine proves its identity and receives a
+//! certificate. The [`server`] module handles servers that join the fleet.
 
 mod server;
 mod strangers;
@@ -31,24 +31,26 @@ use crate::{
     web::metrics::{self, AuthenticationFailure},
 };
 
-/// A machine signs within a second; a minute covers the slowest.
+/// The timeout for the hello and the proof. Most machines sign within 1 s, and 60 s covers the
+/// slowest.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(60);
 /// A pending machine's stream is closed after this long, and the machine reconnects. This limits
 /// the cost of a forgotten queue.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3600);
-/// Messages of one conversation: challenge, a few times pending, the decision.
+/// The capacity of the response queue, which carries the challenge, pending updates and the
+/// decision.
 const ANSWERS: usize = 4;
-/// Versions of the conversation that this server speaks.
+/// The enrolment protocol versions that this server supports.
 const PROTOCOLS: RangeInclusive<u32> = 2..=2;
 
-/// The enrolment service.
+/// The implementation of the `EnrolmentService` gRPC service.
 pub struct Enrolment {
     server: Server,
     strangers: Arc<Strangers>,
 }
 
 impl Enrolment {
-    /// The service of that server.
+    /// Creates the enrolment service for `server`.
     #[must_use]
     pub fn new(server: Server) -> Self {
         Self { server, strangers: Arc::default() }
@@ -92,8 +94,8 @@ impl EnrolmentService for Enrolment {
     }
 }
 
-/// Counts a refusal as an authentication failure if it was about the machine's identity, not a
-/// temporary condition.
+/// Increments the authentication failure metric if the rejection concerns the machine's identity
+/// and not a temporary condition.
 fn count(reason: Reason) {
     let failure = match reason {
         Reason::TokenUnknown
@@ -111,7 +113,7 @@ fn count(reason: Reason) {
     metrics::authentication_failed(failure);
 }
 
-/// Why a conversation ends without a certificate.
+/// The reason why an enrolment ends without a certificate.
 enum End {
     Refused(Refused),
     Broken(Status),
@@ -137,7 +139,7 @@ impl From<SignError> for End {
     }
 }
 
-/// Sends the final response: the result, a refusal, or an error.
+/// Sends the final response: the result, a rejection or an error.
 async fn end<A>(
     ended: Result<A, End>,
     from: &str,
@@ -190,8 +192,8 @@ async fn conversation(
     Ok(issued(server, &node, certificate))
 }
 
-/// Waits for a change to the pending record. Fails if the caller leaves, the server stops, or
-/// `closing` is reached.
+/// Waits for the pending record to change. Fails if the client disconnects, the server stops or the
+/// `closing` deadline passes.
 async fn until_news<A>(
     server: &Server,
     answers: &mpsc::Sender<A>,
@@ -208,8 +210,8 @@ async fn until_news<A>(
     }
 }
 
-/// Runs the start of every conversation: hello, challenge, proof. `asked` is then dropped, so later
-/// messages are discarded.
+/// Runs the handshake that starts every enrolment: hello, challenge and proof. Drops `asked`
+/// afterwards, so later messages are discarded.
 async fn prove<A>(
     server: &Server,
     mut asked: Streaming<EnrolRequest>,
@@ -248,11 +250,11 @@ async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<
     }
 }
 
-/// The node that the machine with this id and certificate request is, if it is let in by now. A
-/// denial, a lock or a removal ends the conversation.
+/// Returns the node id of the machine with this id and CSR once it is approved, or `None` while it
+/// is pending. Fails if it was denied, locked or removed.
 fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, End> {
     server.ledger.read(|state| {
-        // One that has come back goes on here, so that its TPM need not sign again.
+        // A returning worker continues on this stream, so that its TPM does not have to sign again.
         let worker = || {
             let key = strangers::key_of(csr)?;
             state.node_of_key(&key).filter(|node| node.is_returning() && node.identity.key == key)

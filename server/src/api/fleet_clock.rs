@@ -1,4 +1,4 @@
-//! The clock by which listeners judge the dates of callers' certificates.
+//! The clock that listeners use to check the validity period of client certificates.
 
 use std::{fmt, time::Duration};
 
@@ -6,8 +6,8 @@ use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
 
 use crate::ledger::Ledger;
 
-/// `Ledger::clock_ms`: a server whose own clock has leapt goes on letting in whom the others
-/// let in.
+/// A rustls time provider backed by `Ledger::clock_ms`, so that a server whose own clock has jumped
+/// still accepts the same certificates as its peers.
 pub struct FleetClock(pub Ledger);
 
 impl fmt::Debug for FleetClock {

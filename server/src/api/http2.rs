@@ -1,7 +1,8 @@
-//! Serves a gRPC service on the connections of a listener.
+//! Serves a gRPC service over HTTP/2 on the connections of a listener.
 //!
-//! The server of tonic holds more for each connection, and has layers that are not used here.
-//! Absent on purpose: `grpc-timeout`. A client cancels its call at its deadline.
+//! This replaces tonic's server, which uses more memory per connection and has layers that Muster
+//! does not need. The `grpc-timeout` header is deliberately ignored, because clients cancel their
+//! calls at the deadline.
 
 use std::{io, pin::Pin};
 
@@ -16,8 +17,8 @@ use super::{
     middleware::Grpc,
 };
 
-/// Answers calls until `shutdown`, and returns when those under way have ended. Each request has
-/// its [`Connection`] as an extension.
+/// Serves calls until `shutdown` is cancelled, then waits for in-flight calls to finish. Each
+/// request carries its [`Connection`] as an extension.
 pub async fn serve(
     mut incoming: impl Stream<Item = io::Result<Accepted>> + Unpin,
     settings: Builder<TokioExecutor>,
@@ -27,7 +28,7 @@ pub async fn serve(
     let connections = TaskTracker::new();
     while let Some(next) = shutdown.run_until_cancelled(incoming.next()).await.flatten() {
         let Ok(accepted) = next else { continue };
-        // Boxed, because the connection then fits a smaller block of the allocator.
+        // Boxed so that the connection fits in a smaller allocator size class.
         let caller = Box::new(accepted.connect_info());
         let (service, shutdown) = (service.clone(), shutdown.clone());
         let answer = service_fn(move |mut request: http::Request<Incoming>| {

@@ -1,5 +1,5 @@
-//! In-process calls on behalf of an operator's browser. They reach the same services behind the
-//! same checks.
+//! In-process admin API calls on behalf of a web dashboard user. They pass the same authorization
+//! checks as network calls.
 
 use std::io;
 
@@ -14,10 +14,10 @@ use crate::web::grpc::GrpcMetrics;
 /// The buffer size in each direction, in bytes.
 const ON_THE_WAY: usize = 64 * 1024;
 
-/// The operators' service behind its checks.
+/// The admin service wrapped in its authorization checks.
 pub type Operators = Guarded<AdminServiceServer<Admin>>;
 
-/// The operators' service, without a socket. Cheap to clone.
+/// An in-process connector to the admin service. Cheap to clone.
 #[derive(Clone)]
 pub struct Inside {
     service: Operators,
@@ -25,14 +25,18 @@ pub struct Inside {
 }
 
 impl Inside {
-    /// `service` as the operators' listener has it. Calls are answered on the present runtime.
+    /// Creates a connector to `service`, which must be the service that the admin listener serves.
+    /// Calls run on the current Tokio runtime.
     #[must_use]
     pub fn new(service: Operators) -> Self {
         Self { service, runtime: Handle::current() }
     }
 
-    /// A channel for a caller that has proved to be that operator. Like an outside connection, it
-    /// ends when the operator's certificate expires or the operator is revoked.
+    /// Returns a channel that calls the service as `operator`, whom the caller must have
+    /// authenticated.
+    ///
+    /// Like a network connection, the channel closes when the user's certificate expires or the
+    /// user is revoked.
     #[must_use]
     pub fn channel(&self, operator: &Peer) -> Channel {
         let (inside, operator) = (self.clone(), operator.clone());

@@ -1,4 +1,4 @@
-//! The nodes' API: an instruction reaches its node, and reports come back.
+//! The node API, which sends instructions to agents and receives their reports.
 
 mod instruction;
 mod outbox;
@@ -33,17 +33,18 @@ use crate::{
     peers::backend::SignError,
 };
 
-/// The time limit for an agent's hello. It is the first packet, but a slow link needs seconds.
+/// The timeout for an agent's hello. It is the first message, but can take seconds on a slow
+/// network.
 const HELLO_WITHIN: Duration = Duration::from_secs(30);
 
-/// The join service.
+/// The implementation of the `JoinService` gRPC service.
 pub struct Join {
-    /// What the server holds. All streams share it.
+    /// The server state, shared by all streams.
     pub server: Arc<Server>,
 }
 
 impl Join {
-    /// Identifies the calling node. A learner refuses the call, so that the agent tries another
+    /// Identifies the calling node. A learner rejects the call, so that the agent tries another
     /// server.
     fn caller<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
         self.server.require_voter().map_err(|error| status::of_operation(error.into()))?;
@@ -93,8 +94,8 @@ impl JoinService for Join {
         let (server, instance) = (self.server.clone(), hello.instance);
         let line = stream::NodeStream { server, node, session, out, instance, heard, sent_index: 0.into() };
         let (began, begun) = oneshot::channel();
-        // In its own task, because this call is cancelled when the caller leaves. An attachment
-        // that was recorded must also be recorded as ended.
+        // Run in a separate task, because this future is cancelled when the client disconnects.
+        // Once a connection is recorded, its end must be recorded too.
         tokio::spawn(stream::run(Box::new(line), Box::new(hello), from_agent, began));
         begun.await.map_err(|_| Status::internal("the stream ended before it began"))??;
         Ok(Response::new(Box::pin(response)))
@@ -129,8 +130,8 @@ impl JoinService for Join {
     }
 }
 
-/// Tells a node that was removed that its certificate is not accepted, so that its agent enrols
-/// again.
+/// Converts a signing error to a status. A removed node gets `PERMISSION_DENIED`, which makes its
+/// agent enrol again.
 fn of_identity(error: SignError) -> Status {
     match error {
         SignError::Refused(Refusal::NotFound { .. }) => {

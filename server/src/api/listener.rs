@@ -1,11 +1,13 @@
-//! Accepts connections (TCP, TLS, then gRPC), with limits on what an unknown peer can make this
-//! server hold, and for how long.
+//! Accepts connections (TCP, TLS, then gRPC) and limits the resources that an unauthenticated peer
+//! can hold.
 //!
-//! A new connection is "arriving" until its handshake is done, for a few seconds at most. It gets a
-//! handshake turn only after its whole `ClientHello` has arrived, and only for the short time that
-//! this server needs for its own part. So a client that stalls in the handshake does not block
-//! others. After the handshake, with the certificate verified, the connection takes one of the
-//! listener's slots. It keeps the slot as long as it has active calls.
+//! A new connection is "arriving" until its TLS handshake completes, which may take a few seconds
+//! at most. It gets a handshake turn only after its whole `ClientHello` has arrived, and keeps the
+//! turn only briefly, for the server's part of the work. A client that stalls in the handshake
+//! therefore does not block others.
+//!
+//! After the handshake and certificate verification, the connection takes one of the listener's
+//! slots. It keeps the slot as long as it has active calls.
 
 mod accepted;
 mod heard;
@@ -44,81 +46,84 @@ use crate::web::{
     places::ConnectionSlots,
 };
 
-/// Maximum arriving connections per listener. Each may hold an incomplete handshake message in
-/// memory.
+/// The maximum number of connections per listener that have not completed their handshake. Each may
+/// hold an incomplete handshake message in memory.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
-/// Arriving slots reserved for networks that hold few. Filling them takes 128 more networks.
+/// The number of pre-handshake slots reserved for networks that hold few slots. Filling them takes
+/// 128 more networks.
 const ARRIVING_RESERVE: usize = 1_024;
-/// Maximum arriving connections per network. A site of thousands behind one address may reconnect
-/// at once.
+/// The maximum number of pre-handshake connections per network. Thousands of machines behind one
+/// address may reconnect at once.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
-/// Timeout for the `ClientHello`, and again for the rest of the handshake. Each allows ten round
-/// trips on a bad line.
+/// The timeout for the `ClientHello`, and again for the rest of the handshake. Each allows 10 round
+/// trips on a slow network.
 const STEP_WITHIN: Duration = Duration::from_secs(5);
-/// Maximum bytes of a `ClientHello`. Our clients and browsers send less than 2 KiB, including
-/// post-quantum keys.
+/// The maximum size of a `ClientHello`, in bytes. Muster's clients and browsers send less than 2
+/// KiB, including post-quantum keys.
 pub(crate) const FIRST_MESSAGE_MAX: u64 = 8 * 1024;
-/// Maximum concurrent handshake turns.
+/// The maximum number of handshakes processed concurrently.
 const HANDSHAKES_MAX: usize = 1_024;
-/// Maximum concurrent handshake turns per network. Only that network's other connections wait.
-/// About a thousand a second get through.
+/// The maximum number of handshakes processed concurrently per network, which allows about 1,000
+/// per second. Only that network's other connections wait.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
-/// A handshake releases its turn after this long: the server's part takes a millisecond, and the
-/// rest is waiting for the client. Within [`STEP_WITHIN`], a network gets more turns than it can
-/// have arriving connections, so clients that never answer cannot hold all turns.
+/// How long a handshake counts against the concurrency limits. The server's part takes about 1 ms,
+/// and the rest is spent waiting for the client.
+///
+/// Within [`STEP_WITHIN`], a network gets more turns than it can have pre-handshake connections, so
+/// unresponsive clients cannot hold all turns.
 const TURN: Duration = Duration::from_millis(50);
-/// How long a connection waits for a turn after its `ClientHello`. Clients give up after ten
-/// seconds.
+/// How long a connection may wait for a handshake turn after its `ClientHello`. Clients give up
+/// after 10 s.
 const TURN_WITHIN: Duration = Duration::from_secs(10);
-/// Minimum interval between warnings that clients reject the dates of this server's certificate.
-/// Such clients retry constantly.
+/// The minimum interval between warnings that a client rejected the validity period of this
+/// server's certificate. Such clients retry constantly.
 const SAY_EVERY: Duration = Duration::from_secs(60);
-/// How long active calls may still take when their connection must be closed.
+/// The grace period for active calls when their connection must be closed.
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// Time allowed for a finished response to reach the socket.
 const SENT_WITHIN: Duration = Duration::from_millis(20);
-/// Maximum connections per node. It needs two; dead ones left by a bad line end within half a
-/// minute.
+/// The maximum number of connections per node. A node needs 2, and dead connections left by an
+/// unreliable network close within 30 s.
 pub(crate) const PER_NODE_MAX: usize = 32;
-/// Accepted connections that are not served yet.
+/// The capacity of the queue of accepted connections that are waiting to be served.
 const ACCEPTED_QUEUE: usize = 64;
 
-/// How much a listener lets in.
+/// The connection limits of a listener.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Connections in all.
+    /// The maximum total number of connections.
     pub connections: usize,
-    /// Connections from one network: an IPv4 address, behind which a rack may stand, or a /64 of
-    /// IPv6.
+    /// The maximum number of connections from one network: an IPv4 address, which a whole rack may
+    /// share, or an IPv6 /64.
     pub per_network: usize,
-    /// How long a connection may have no call under way; `None` where callers keep it for the next
-    /// one.
+    /// How long a connection may stay open without an active call. `None` keeps idle connections
+    /// open for reuse.
     pub idle: Option<Duration>,
 }
 
-/// Who is at the other end of a connection, as found in a request's extensions.
+/// Information about a client connection, available in each request's extensions.
 #[derive(Clone, Debug)]
 pub struct Connection {
-    /// Where it comes from.
+    /// The client's socket address.
     pub remote: SocketAddr,
-    /// Who it is; absent on the enrolment listener.
+    /// The client's verified identity. `None` on the enrolment listener.
     pub peer: Option<Arc<Peer>>,
     calls: Calls,
-    /// Cancelled when the connection is gone, or must go.
+    /// Cancelled when the connection has closed or must be closed.
     over: CancellationToken,
     is_watched: Arc<AtomicBool>,
-    /// When the other end was heard last.
+    /// The time of the last activity from the client.
     pub(crate) heard: LastHeard,
 }
 
 impl Connection {
-    /// A connection that begins now.
+    /// Creates the state for a newly accepted connection.
     pub(crate) fn new(remote: SocketAddr, peer: Option<Peer>) -> Self {
         let (over, heard) = (CancellationToken::new(), LastHeard::now());
         Self { remote, peer: peer.map(Arc::new), calls: Calls::none_yet(), over, is_watched: Arc::default(), heard }
     }
 
-    /// Closes the connection and all its streams at most about a second after the future of
+    /// Closes the connection and all its streams within about 1 s after the future returned by
     /// `reason` completes. Only the first call has an effect.
     pub(crate) fn ends_with<F: Future<Output = ()> + Send + 'static>(&self, reason: impl FnOnce() -> F) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
@@ -127,8 +132,8 @@ impl Connection {
         let (over, calls, reason) = (self.over.clone(), self.calls.clone(), reason());
         tokio::spawn(async move {
             if over.run_until_cancelled(reason).await.is_some() {
-                // Let active calls finish, so that an operator who revoked their own rights still
-                // gets the response.
+                // Let active calls finish, so that a user who revoked their own access still gets
+                // the response.
                 let _ = timeout(LAST_ANSWERS_WITHIN, calls.until_none()).await;
                 sleep(SENT_WITHIN).await;
                 over.cancel();
@@ -136,7 +141,7 @@ impl Connection {
         });
     }
 
-    /// Waits until the connection is gone, or must go.
+    /// Waits until the connection has closed or must be closed.
     pub(crate) fn until_over(&self) -> WaitForCancellationFutureOwned {
         self.over.clone().cancelled_owned()
     }
@@ -148,8 +153,11 @@ impl Connection {
     }
 }
 
-/// Accepts on `listener` until shutdown, and gives the verified connections. Their services must
-/// be behind [`super::middleware::guard`] if there is a limit on idle connections.
+/// Accepts connections on `listener` until shutdown, and yields those that complete the TLS
+/// handshake.
+///
+/// If `limits` has an idle timeout, the service must be wrapped in [`super::middleware::guard`],
+/// which tracks active calls.
 pub fn accept(
     listener: TcpListener,
     tls: Arc<ServerConfig>,
@@ -182,7 +190,8 @@ async fn accept_loop(
             next = listener.accept() => match next {
                 Ok(next) => next,
                 Err(err) => {
-                    // Out of descriptors, or the peer was gone: wait a little rather than spin.
+                    // File descriptors are exhausted or the peer has disconnected. Back off to
+                    // avoid a busy loop.
                     tracing::warn!(err = %err, "a connection could not be accepted");
                     tokio::time::sleep(Duration::from_millis(100)).await;
                     continue;
@@ -204,7 +213,7 @@ async fn accept_loop(
     }
 }
 
-/// The handshake turns of one network.
+/// The semaphore that limits one network's concurrent handshakes.
 struct Turns(Semaphore);
 
 impl Default for Turns {
@@ -228,7 +237,7 @@ struct Acceptor {
 struct Seldom(Mutex<Option<Instant>>);
 
 impl Seldom {
-    /// Returns whether to log now, and if so records that.
+    /// Checks whether the message may be logged at `now`, and records the time if so.
     fn is_due(&self, now: Instant) -> bool {
         let mut said = self.0.lock();
         let is_due = said.is_none_or(|said| now.duration_since(said) >= SAY_EVERY);
@@ -240,7 +249,7 @@ impl Seldom {
 }
 
 impl Acceptor {
-    /// Runs the handshake and takes a slot. Returns `None` if either fails.
+    /// Runs the TLS handshake and reserves a connection slot. Returns `None` if either fails.
     async fn let_in(&self, stream: TcpStream, remote: SocketAddr, turns: &Turns) -> Option<Accepted> {
         let _ = stream.set_nodelay(true);
         let begun = hear(stream, remote).await?;
@@ -295,9 +304,10 @@ impl Acceptor {
     }
 }
 
-/// Waits for the whole `ClientHello`. Waiting for the socket to be readable is not enough: tokio
-/// reports a newly accepted socket as readable. The result is boxed: each future that passes it on
-/// would hold room for it.
+/// Waits for the complete `ClientHello`.
+///
+/// Waiting for the socket to be readable is not enough, because Tokio reports a newly accepted
+/// socket as readable. The result is boxed to keep the futures that pass it on small.
 async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<Box<StartHandshake<TcpStream>>> {
     let (read, write) = stream.split();
     let message = LazyConfigAcceptor::new(FirstMessage::default(), join(read.take(FIRST_MESSAGE_MAX), write));
@@ -321,8 +331,8 @@ fn failed(remote: SocketAddr, err: &io::Error) {
     metrics::authentication_failed(AuthenticationFailure::Handshake);
 }
 
-/// Whether the client rejected this server's certificate as expired or not yet valid. Both give the
-/// same TLS alert.
+/// Checks whether the client rejected this server's certificate as expired or not yet valid. Both
+/// produce the same TLS alert.
 fn is_about_dates(error: &io::Error) -> bool {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     matches!(tls, Some(rustls::Error::AlertReceived(AlertDescription::CertificateExpired)))
@@ -333,7 +343,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_happens_several_times_a_second_is_said_once_a_minute() {
+    fn repeated_warning_is_logged_once_per_minute() {
         let (seldom, begun) = (Seldom::default(), Instant::now());
         let said = |seconds: &u64| seldom.is_due(begun + Duration::from_secs(*seconds));
         assert_eq!([0, 1, 59, 60, 61, 300].iter().filter(|at| said(at)).count(), 3);

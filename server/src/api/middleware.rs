@@ -1,4 +1,5 @@
-//! Middleware: the checks before a call reaches its service, and the headers of its answer.
+//! Middleware that authorizes calls before they reach a service and adds fleet headers to
+//! responses.
 
 mod prefix_first;
 
@@ -27,29 +28,31 @@ use super::{
 };
 use crate::operations::{NotAVoter, Server};
 
-/// URLs of the operators' listeners of all voters, separated by commas. So a command line learns of
-/// servers that joined.
+/// The response header with the comma-separated admin API URLs of all voters. The CLI uses it to
+/// discover new servers.
 pub const SERVERS: &str = "muster-servers";
-/// The fleet's id, a slash, and the numbers of removed servers, separated by commas. So a command
-/// line refuses those, as agents do.
+/// The response header that lists removed servers: the fleet id, a slash, and comma-separated
+/// server ids. The CLI uses it to reject those servers, as agents do.
 pub const REMOVED: &str = "muster-removed-servers";
-/// How long no majority has confirmed this server's state, in milliseconds. Present only if that is
-/// longer than a fail-over takes: the answer may then be stale.
+/// The response header with the milliseconds since a quorum last confirmed this server's state.
+/// Present only if that exceeds the failover time, in which case the response may be stale.
 pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
-/// Longest list of URLs in a header: 64 servers have 3 KiB, and a client takes 16 KiB of headers.
+/// The maximum size of the URL list header, in bytes. 64 servers need 3 KiB, and clients accept 16
+/// KiB of headers.
 const SERVERS_BYTES_MAX: usize = 8 * 1024;
-/// The only call that is answered from local state while the server is starting. Without it, nobody
-/// could ask a server that restarted without a quorum whom it waits for. If the call asks for
-/// confirmed data, it reports by itself that there is no leader.
+/// The only RPC served from local state while the server is starting.
+///
+/// It lets a user see which peers a server that restarted without a quorum is waiting for. If the
+/// request asks for confirmed data, the handler itself reports that there is no leader.
 const LIST: &str = "/muster.admin.v1.AdminService/ListServers";
-/// How long a call waits for the server to be ready: longer than a start in a running fleet takes,
-/// shorter than a client's timeout.
+/// How long a call waits for the server to become ready. Longer than a normal start in a running
+/// fleet, and shorter than the client's timeout.
 const SERVES_WITHIN: Duration = Duration::from_secs(4);
 
 type Request = http::Request<Body>;
 type Response = http::Response<Body>;
 
-/// A gRPC service, as tonic generates them: it is always ready.
+/// A tonic-generated gRPC service. Such services are always ready.
 pub trait Grpc:
     Service<Request, Response = Response, Error = Infallible, Future: Send + 'static> + Clone + Send + Sync + 'static
 {
@@ -64,8 +67,10 @@ impl<S> Grpc for S where
 {
 }
 
-/// A listener's service behind its checks. Only the calls in the access table are answered, and a
-/// running call keeps its connection open. Cheap to clone.
+/// A service wrapped in its listener's access checks. Cheap to clone.
+///
+/// Only RPCs in the access table are served, and an active call keeps its connection from timing
+/// out.
 #[derive(Clone)]
 pub struct Guarded<S> {
     service: S,
@@ -75,17 +80,18 @@ pub struct Guarded<S> {
 struct Checks {
     listener: Listener,
     refusals: RefusedCalls,
-    /// For operators: the server, and what is cancelled once it serves.
+    /// The server state and a token that is cancelled once the server is ready. Set only for the
+    /// admin listener.
     operators: Option<(Arc<Server>, CancellationToken)>,
 }
 
-/// Puts a listener's service behind its checks.
+/// Wraps `service` in the access checks of `listener`.
 pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), operators: None }) }
 }
 
-/// The same for operators. Each call is also checked for the caller's role, and answers get headers
-/// about the fleet. Until `serves` is cancelled, most calls wait.
+/// Wraps the admin service in its access checks, which include the caller's role, and adds fleet
+/// headers to responses. Most calls wait until `serves` is cancelled.
 pub fn guard_operators<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
     let (listener, operators) = (Listener::Operators, Some((Arc::new(server), serves)));
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), operators }) }
@@ -123,11 +129,13 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
     }
 }
 
-/// Why the call is refused, if it is. The operator's role is looked up in the state for every call:
-/// a certificate alone does not show a revocation.
+/// Authorizes a user's call, and returns the error status if it is denied.
+///
+/// The role is read from the state on every call, because a certificate does not show whether it
+/// was revoked.
 fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
-    // By the certificate, not the Raft membership: a voter that starts without a quorum must still
-    // answer `muster server list --stale`.
+    // Check the certificate, not the Raft membership: a voter that starts without a quorum must
+    // still serve `muster server list --stale`.
     if !server.identity.peer().votes {
         return Some(of_operation(NotAVoter.into()));
     }
@@ -144,7 +152,7 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
                 let left_ms = peer.not_after_ms.saturating_sub(server.ledger.clock_ms());
                 let (server, name) = (server.clone(), name.to_owned());
                 async move {
-                    // No stream outlives the certificate that it began with.
+                    // A stream must not outlive the certificate that opened it.
                     let _ = timeout(Duration::from_millis(left_ms), until_revoked(&server, &name, &key)).await;
                 }
             });
@@ -164,7 +172,7 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     }
 }
 
-/// Waits until that operator's key is no longer accepted.
+/// Waits until `key` is no longer accepted for the user `name`.
 pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
     let mut fleet = server.ledger.watch_fleet();
     while server.ledger.read(|state| state.role_of_operator(name, key)).is_some() {
@@ -175,7 +183,7 @@ pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
     }
 }
 
-/// Why the call is refused, if it is.
+/// Returns an error status if `listener` does not serve the requested RPC.
 fn check_access(listener: Listener, request: &Request) -> Option<Status> {
     let why = "not served on this port: operators call 9445, unless the servers' settings say otherwise";
     (!allows(listener, request.uri().path())).then(|| Status::permission_denied(why))
@@ -195,7 +203,7 @@ fn hold_connection(answer: Response, call: Option<Call>) -> Response {
     })
 }
 
-/// Waits until the server is ready. Returns a refusal if that takes too long.
+/// Waits until the server is ready. Returns an error status on timeout.
 async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status> {
     let waits = !serves.is_cancelled() && path != LIST;
     let is_late = waits && timeout(SERVES_WITHIN, serves.cancelled()).await.is_err();
@@ -231,7 +239,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn before_it_serves_only_a_list_of_servers_is_answered() {
+    async fn starting_server_serves_only_list_servers() {
         let serves = CancellationToken::new();
         assert_eq!(ask(&serves, LIST).await, None);
         let refused = ask(&serves, "/muster.admin.v1.AdminService/GetStatus").await;
@@ -241,7 +249,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_call_that_comes_early_is_answered_once_it_serves() {
+    async fn early_call_succeeds_once_server_is_ready() {
         let serves = CancellationToken::new();
         let asked = tokio::spawn({
             let serves = serves.clone();

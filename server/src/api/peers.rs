@@ -1,4 +1,4 @@
-//! The listener for other servers, 9446.
+//! The listener for other Muster servers, on port 9446.
 
 mod backend;
 
@@ -20,31 +20,36 @@ use super::middleware::guard;
 use crate::peers::{Credentials, ServerId, service::Caller};
 use crate::web::grpc::GrpcMetrics;
 
-/// A few servers with two connections each, some reconnecting before the old connection is known to
-/// be gone. Several may share one address. Idle connections stay open for the next call.
+/// The connection limits of the peer listener.
+///
+/// They allow a few servers with 2 connections each, which may share an address and may reconnect
+/// before the old connection is detected as dead. Idle connections stay open for reuse.
 pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
-/// Calls of one connection: heartbeats, forwarded commands and reads.
+/// The maximum number of concurrent calls per connection, such as heartbeats, forwarded commands
+/// and reads.
 const STREAMS_PER_CONNECTION: u32 = 256;
 /// The HTTP/2 flow-control windows per call and per connection: enough for one message of log
 /// entries without a pause.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// Calls that a peer gave up while this server was stalled are reset all at once: ten a second for
-/// a minute.
+/// The maximum number of reset streams waiting to be accepted. Calls that a peer cancelled while
+/// this server was stalled arrive all at once: 10 per second for 1 minute.
 const RESETS_MAX: usize = 600;
-/// Bytes of headers: ours are small.
+/// The maximum size of a request's headers, in bytes. Peer requests have small headers.
 const HEADERS_MAX: u32 = 8 * 1024;
-/// A peer that disappears silently is noticed within the interval plus the timeout.
+/// The HTTP/2 ping interval. An unreachable peer is detected within this interval plus the
+/// keepalive timeout.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Serves `service`, made by [`crate::peers::service::service`], to the peers that `servers`
-/// accepts by the clock of `own`. A connection is closed when [`Credentials::until_refused`] says
-/// so. `disconnected` is called when a peer's connection ends. The future ends when the listener
-/// has drained.
+/// Serves `service`, created by [`crate::peers::service::service`], to the peers that `servers`
+/// accepts. Certificate validity is checked against the clock of `own`.
+///
+/// A connection is closed when [`Credentials::until_refused`] completes. `disconnected` is called
+/// when a peer's connection ends. The returned future completes when the listener has drained.
 ///
 /// # Errors
-/// If the identity can't be used.
+/// Returns an error if no TLS configuration can be built from this server's identity.
 pub fn serve<S, D>(
     service: PeerServiceServer<S>,
     socket: TcpListener,
@@ -93,7 +98,7 @@ where
     })
 }
 
-/// Returns false, and logs it, if the caller's key is not the one recorded for its id.
+/// Checks that the caller's key is the one recorded for its server id, and logs a mismatch.
 fn has_recorded_key(connection: &Connection, verifier: &CurrentVerifier) -> bool {
     let checked = connection.peer.as_ref().map_or(Ok(()), |peer| verifier.get().check_key(peer));
     checked.inspect_err(|err| tracing::error!(remote = %connection.remote, %err, "refused a peer")).is_ok()
@@ -108,7 +113,7 @@ fn watch(connection: Connection, ended: impl Fn(ServerId)) -> Option<impl Future
     })
 }
 
-/// Gives the service the caller's identity from the TLS connection.
+/// Adds the caller's TLS identity to the request as a `Caller` extension.
 fn name_caller(mut request: http::Request<Body>) -> http::Request<Body> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.clone());
     if let Some(peer) = peer {

@@ -1,8 +1,8 @@
-//! Logs who was refused which call. This goes only to the server's log: a caller without rights
-//! must not be able to write events or audit records.
+//! Logs denied calls and their callers.
 //!
-//! Absent on purpose: callers without a certificate. They have no name, and their number is
-//! unlimited.
+//! Denials go only to the server's log, because an unauthorized caller must not be able to write
+//! events or audit records. Callers without a certificate are not logged: they are anonymous and
+//! unbounded in number.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,15 +15,16 @@ use tonic::{Code, Status};
 
 use super::{access::call_at, listener::Connection};
 
-/// Repeats are counted for this long: a machine that is locked asks every few seconds, for days.
+/// The window in which repeated denials are aggregated. A locked machine may retry every few
+/// seconds for days.
 const WINDOW: Duration = Duration::from_secs(600);
-/// The most pairs of key and call that are counted separately in one window. One key makes about
-/// sixty at most, so it can't hide the others.
+/// The maximum number of (key, RPC) pairs counted separately per window. One key produces about 60
+/// at most, so it cannot crowd out other callers.
 const PAIRS_MAX: usize = 1024;
-/// Characters of a reason, which may repeat what the caller sent.
+/// The maximum number of characters logged of a denial's message, which may echo client input.
 const REASON_MAX: usize = 200;
 
-/// Who calls what; kept until the answer is there.
+/// The connection and URI of a call, kept until its response is available.
 pub(super) struct Attempt(Option<Connection>, Uri);
 
 impl Attempt {
@@ -32,13 +33,13 @@ impl Attempt {
     }
 }
 
-/// The refused calls of one listener.
+/// The rate-limited log of denied calls for one listener.
 #[derive(Default)]
 pub(super) struct RefusedCalls(Mutex<Counts>);
 
 impl RefusedCalls {
-    /// Logs the attempt if the answer with these headers denies it, whichever check or service has
-    /// decided so.
+    /// Logs the attempt if the response headers carry `PERMISSION_DENIED` or `UNAUTHENTICATED`,
+    /// from any check or service.
     pub(super) fn note(&self, Attempt(connection, uri): &Attempt, answer: &HeaderMap) {
         let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
@@ -56,7 +57,7 @@ impl RefusedCalls {
     }
 }
 
-/// What is to be logged, with how often it happened in this window.
+/// A log line to emit, with the number of occurrences in the current window.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
     Named(u64),
@@ -71,7 +72,7 @@ struct Counts {
 }
 
 impl Counts {
-    /// A line for the first time, the tenth, the hundredth and so on.
+    /// Counts a denial. Returns a line to log on the 1st, 10th, 100th occurrence and so on.
     fn count(&mut self, key: Pin, call: &'static str, now: Instant) -> Option<Line> {
         if self.since.is_none_or(|since| now.duration_since(since) >= WINDOW) {
             *self = Self { since: Some(now), ..Self::default() };
@@ -94,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_is_a_few_lines_and_hides_neither_another_call_nor_another_caller() {
+    fn denial_flood_is_throttled_per_caller_and_rpc() {
         let (mut counts, now) = (Counts::default(), Instant::now());
         let lines: Vec<Line> = (0..5000).filter_map(|_| counts.count(key(1), "GetStatus", now)).collect();
         assert_eq!(lines, [1, 10, 100, 1000].map(Line::Named));
@@ -104,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_callers_are_counted_together() {
+    fn callers_beyond_limit_share_one_counter() {
         let (mut counts, now) = (Counts::default(), Instant::now());
         let lines: Vec<Line> = (0..PAIRS_MAX + 500).filter_map(|n| counts.count(key(n), "Attach", now)).collect();
         assert_eq!(lines[PAIRS_MAX..], [1, 10, 100].map(Line::Others));

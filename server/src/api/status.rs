@@ -1,4 +1,4 @@
-//! One mapping from what went wrong to what a client is told.
+//! Maps the server's errors to gRPC statuses.
 
 use muster_state::Refusal;
 use tonic::{Code, Status, metadata::MetadataValue};
@@ -9,10 +9,10 @@ use crate::{
     peers::backend::SignError,
 };
 
-/// The gRPC metadata key for the reason, one of a fixed set of words.
+/// The gRPC metadata key for the machine-readable reason code of an error.
 pub const REASON: &str = "muster-reason";
 
-/// The status for an operation that was not done.
+/// Converts an operation error to a gRPC status.
 pub fn of_operation(error: OperationError) -> Status {
     match error {
         OperationError::Propose(error) => of_propose(error),
@@ -26,14 +26,15 @@ pub fn of_operation(error: OperationError) -> Status {
         OperationError::Group(error) => of_membership(&error),
         OperationError::Timeout(message) => with_reason(Code::DeadlineExceeded, message, "Timeout"),
         OperationError::Internal(error) => {
-            // The chain may name paths and library details: for our log, not for the caller.
+            // The error chain may contain paths and library details, so it is logged but not
+            // returned.
             tracing::error!(err = %format!("{error:#}"), "an operation failed");
             with_reason(Code::Internal, "the server could not do this; its log says why".into(), "Internal")
         }
     }
 }
 
-/// The status for a command that was not carried out.
+/// Converts the error of a failed Raft proposal to a gRPC status.
 pub fn of_propose(error: ProposeError) -> Status {
     match error {
         ProposeError::Refused(refusal) => of_refusal(&refusal),
@@ -44,7 +45,7 @@ pub fn of_propose(error: ProposeError) -> Status {
     }
 }
 
-/// The status for a failed membership change.
+/// Converts the error of a failed membership change to a gRPC status.
 fn of_membership(error: &MembershipError) -> Status {
     let (code, word) = match error {
         MembershipError::NotLeader { .. } => (Code::Unavailable, "NotLeader"),
@@ -58,7 +59,8 @@ fn of_membership(error: &MembershipError) -> Status {
     with_reason(code, error.to_string(), word)
 }
 
-/// The status for a read that no majority confirmed. Another server may do better.
+/// Converts the error of a read that no quorum confirmed to `UNAVAILABLE`, so that the client tries
+/// another server.
 pub fn of_read(error: &ReadError) -> Status {
     let word = match error {
         ReadError::NotLeader { .. } => "NotLeader",
@@ -68,13 +70,14 @@ pub fn of_read(error: &ReadError) -> Status {
     with_reason(Code::Unavailable, error.to_string(), word)
 }
 
-/// The status for any call before this server serves.
+/// Returns the status for calls that arrive before this server is ready.
 pub fn no_leader_yet() -> Status {
     let message = "this server has only started and hears no leader yet: a majority of the voters must be up";
     with_reason(Code::Unavailable, message.into(), "NoLeader")
 }
 
-/// The status for a refusal. Exhaustive, so that a new refusal must choose its code.
+/// Converts a state machine refusal to a gRPC status. The match is exhaustive, so each new variant
+/// must be assigned a code.
 pub fn of_refusal(refusal: &Refusal) -> Status {
     let code = match refusal {
         Refusal::NotFound { .. } => Code::NotFound,
@@ -117,26 +120,26 @@ pub fn of_refusal(refusal: &Refusal) -> Status {
     with_reason(code, refusal.to_string(), refusal.word())
 }
 
-/// The status for a certificate or a payload that was not made.
+/// Converts an error from issuing a certificate or sealing a payload to a gRPC status.
 pub fn of_signing(error: SignError) -> Status {
     match error {
         SignError::Refused(refusal) => of_refusal(&refusal),
         SignError::Statement(sentence) | SignError::Token(sentence) | SignError::Request(sentence) => {
             Status::invalid_argument(sentence)
         }
-        // The agent goes to the next server, which may reach a voter.
+        // `UNAVAILABLE` makes the agent try the next server, which may be able to reach a voter.
         error @ (SignError::Unavailable(_) | SignError::Moved | SignError::Failed) => {
             Status::unavailable(error.to_string())
         }
     }
 }
 
-/// The status for a node's stream that another stream or agent has replaced.
+/// Returns the status for a node's stream that another stream or agent has replaced.
 pub fn taken_over(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }
 
-/// A status with the closed word that says why.
+/// Creates a status that carries the reason code `reason` in its metadata.
 pub fn with_reason(code: Code, message: String, reason: &'static str) -> Status {
     let mut status = Status::new(code, message);
     status.metadata_mut().insert(REASON, MetadataValue::from_static(reason));

@@ -1,4 +1,5 @@
-//! Conversions between wire messages and the domain; here and nowhere else on the server.
+//! Conversions between protobuf messages and domain types. All of the server's conversions live
+//! here.
 
 pub mod certificates;
 pub mod cluster;

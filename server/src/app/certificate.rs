@@ -1,4 +1,5 @@
-//! This server's certificate. It is stored with the server's identity, and a voter renews its own.
+//! This server's TLS certificate, which is stored with its identity. Voters renew their own
+//! certificate, and learners request one from a peer.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,32 +24,31 @@ use crate::{
     operations::Server,
 };
 
-/// How often a server without CA keys checks whether its certificate needs renewal. The check is
-/// cheap.
+/// The interval at which a server without CA keys checks whether its certificate needs renewal.
 const RENEW_PAUSE: Duration = Duration::from_secs(600);
-/// The interval once the certificate has expired. Other servers reject this one until it is
+/// The retry interval once the certificate has expired. Peers reject this server until it is
 /// renewed.
 const OVERDUE_PAUSE: Duration = Duration::from_secs(5);
-/// Another server answers a member that asks for its certificate within a second.
+/// The timeout for a certificate request to a peer, which normally responds within a second.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
 
-/// This server's identity while it runs: remembered on disk, shown to whoever connects.
+/// This server's identity at run time. It is persisted on disk and presented in TLS handshakes.
 #[derive(Clone)]
 pub(super) struct Own(Arc<Inner>);
 
 struct Inner {
     config: Config,
-    // Locked while the identity file is written. Nothing urgent waits for this lock.
+    // Held while the identity file is written. No latency-sensitive code waits for this lock.
     identity: Mutex<Identity>,
     key: IdentityKey,
     cell: Arc<IdentityCell>,
 }
 
 impl Own {
-    /// A member, with the certificate it remembers.
+    /// Loads the identity of an existing member, with its stored certificate.
     ///
     /// # Errors
-    /// If it is no member, or its certificate does not belong to its key.
+    /// Fails if the server is not a member or its certificate does not match its key.
     pub(super) fn of_member(config: &Config, identity: Identity, key: IdentityKey) -> anyhow::Result<Self> {
         let membership = identity.membership().context("this server is not a member of a fleet yet")?;
         let cell = IdentityCell::new(key.with_chain(membership.chain())).context("this server's certificate")?;
@@ -63,10 +63,10 @@ impl Own {
         Ok(Self(Arc::new(Inner { config: config.clone(), identity, key, cell: Arc::new(cell) })))
     }
 
-    /// The founder of a fleet, which becomes its first member with a certificate of its own making.
+    /// Creates the identity of a new fleet's first server, which issues its own certificate.
     ///
     /// # Errors
-    /// If it can't be signed or remembered.
+    /// Fails if the certificate cannot be signed or stored.
     pub(super) fn of_founder(
         config: &Config,
         mut identity: Identity,
@@ -87,17 +87,17 @@ impl Own {
         Self::of_member(config, identity, key)
     }
 
-    /// The identity that listeners and outgoing calls present.
+    /// Returns the identity that listeners and outgoing calls present.
     pub(super) fn cell(&self) -> Arc<IdentityCell> {
         Arc::clone(&self.0.cell)
     }
 
-    /// Issues, stores and presents a new certificate for the same key. If the current one is still
-    /// good, its dates are kept: a freshly booted machine may have a wrong clock, and peers would
-    /// reject a certificate that is not valid yet.
+    /// Issues, stores and presents a new certificate for the same key. If the current one is not
+    /// due for renewal, its dates are kept: a freshly booted machine may have a wrong clock, and
+    /// peers would reject a certificate that is not valid yet.
     ///
     /// # Errors
-    /// If it cannot be signed or stored. The old certificate stays in use.
+    /// Fails if the certificate cannot be signed or stored. The old one then stays in use.
     pub(super) fn reissue(&self, pki: &FleetPki, now_ms: u64) -> anyhow::Result<()> {
         let (Inner { config, key, cell, .. }, server) = (&*self.0, self.membership()?.server);
         let made_ms = cell.peer().not_after_ms.saturating_sub(SERVER_LIFETIME_MS);
@@ -110,18 +110,18 @@ impl Own {
         self.adopt(|membership| membership.chain = chain)
     }
 
-    /// Whether the current certificate is a voter's, was issued by these CAs, and is in the first
-    /// two thirds of its lifetime.
+    /// Returns whether the current certificate is a voter's, was issued by these CAs, and is in the
+    /// first two thirds of its lifetime.
     pub(super) fn is_good(&self, pki: &FleetPki, now_ms: u64) -> bool {
         let (peer, above) = (self.0.cell.peer(), pki.above(Role::Server));
         let leads_up = self.membership().is_ok_and(|membership| membership.chain().get(1..) == Some(above.as_slice()));
         peer.votes && leads_up && (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms)
     }
 
-    /// Writes down which authorities the fleet has now, for the next start.
+    /// Persists the fleet's current CA certificates for the next start.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Fails if the identity file cannot be written.
     pub(super) fn remember_authorities(&self, anchors: &FleetAnchors) -> anyhow::Result<()> {
         let der = |role| Bytes(anchors.intermediate(role).to_vec());
         let intermediates = Role::ALL.into_iter().map(|role| (role.as_str().to_owned(), der(role)));
@@ -131,21 +131,21 @@ impl Own {
         })
     }
 
-    /// Whether the certificate is of the authorities that the fleet has now.
+    /// Returns whether the certificate was issued by the server intermediate in `anchors`.
     fn is_of(&self, anchors: &FleetAnchors) -> bool {
         let issuer = self.membership().ok().and_then(|membership| membership.chain().into_iter().nth(1));
         issuer.as_ref() == Some(anchors.intermediate(Role::Server))
     }
 
-    /// SHA-256 of the identity key's SPKI.
+    /// Returns the SHA-256 of the identity key's SPKI.
     pub(super) fn fingerprint(&self) -> Digest {
         self.0.key.fingerprint()
     }
 
-    /// Writes down where the other servers are, if that has changed.
+    /// Persists the other servers' addresses if they have changed.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Fails if the identity file cannot be written.
     pub(super) fn remember(&self, servers: BTreeMap<u64, KnownServer>) -> anyhow::Result<()> {
         self.change(|membership| membership.servers = servers)
     }
@@ -178,8 +178,8 @@ impl Own {
         }
     }
 
-    /// Asks other servers for a new certificate, with the protocol by which this server joined.
-    /// That also works with an expired certificate.
+    /// Requests a new certificate from the other servers through the join protocol, which also
+    /// works with an expired certificate.
     async fn ask_for_another(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin(),
@@ -207,16 +207,16 @@ impl Own {
         Err(last)
     }
 
-    /// Remembers another certificate and shows it from now on.
+    /// Stores a new certificate and starts presenting it.
     fn adopt(&self, change: impl FnOnce(&mut Membership)) -> anyhow::Result<()> {
         self.change(change)?;
         Ok(self.0.cell.replace(self.0.key.with_chain(self.membership()?.chain()))?)
     }
 
-    /// Which server of which fleet this is.
+    /// Returns this server's stored membership.
     ///
     /// # Errors
-    /// If it is none, which [`Own::of_member`] rules out.
+    /// Fails if the server is not a member, which [`Own::of_member`] rules out.
     pub(super) fn membership(&self) -> anyhow::Result<Membership> {
         let identity = self.0.identity.lock();
         identity.membership().cloned().context("this server is no member of a fleet")

@@ -1,4 +1,4 @@
-//! The first operator's credentials, for the host the server runs on.
+//! The credentials of the host user, with which the CLI on a server's own host accesses the fleet.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -17,13 +17,14 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{identity::keys::IdentityKey, operations::Server};
 
-/// The operator credentials for a command line on this host; the certificate is issued on demand.
-/// Root on a voter's host may always command the fleet, and this is recorded in the fleet's events.
-/// To replace the key, delete its file. A revoked operator stays revoked until somebody on this
-/// host requests a new key by replacing the key file with an empty one.
+/// Manages the CLI credentials on this host, and issues their certificate on demand.
+///
+/// Root on a voter's host may always administer the fleet, and this is recorded in the fleet's
+/// events. To replace the key, delete its file. A revoked user stays revoked until someone on this
+/// host requests a new key by emptying the key file.
 pub struct FirstContext<'a> {
     server: &'a Server,
-    /// The operator's name and key, once they are written.
+    /// The user's name and key fingerprint, once the files are written.
     written: Mutex<Option<(String, Digest)>>,
 }
 
@@ -33,18 +34,18 @@ impl<'a> FirstContext<'a> {
         server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
     }
 
-    /// Writes the certificate, the key (0600) and a context `name` that refers to them by relative
-    /// paths, so that the folder can be copied. An existing context gets the current list of
-    /// servers, and its certificate is renewed when due. A context of another fleet, or with other
-    /// credentials, is left alone.
+    /// Writes the certificate, the key (mode 0600) and a context `name`. The context uses relative
+    /// paths, so that the directory can be copied. An existing context gets the current server
+    /// list, and its certificate is renewed when due. A context with another fleet or other
+    /// credentials is not modified.
     ///
     /// # Errors
-    /// If the name is taken, or the disk refuses.
+    /// Fails if the context name is taken or a file cannot be written.
     pub fn write(&self, config: &Path, name: &str) -> anyhow::Result<()> {
         let server = self.server;
         let folder = config.parent().context("the configuration file has no folder")?;
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-        // A command line on this host tries this server first.
+        // Make the CLI on this host try this server first.
         let mut learned = server.urls().operators;
         learned.sort_by_key(|url| !server.places.own.operators.contains(url));
         let (certificate, key) = (format!("{name}.crt"), format!("{name}.key"));
@@ -59,7 +60,7 @@ impl<'a> FirstContext<'a> {
             certificate: certificate.as_str().into(),
             key: key.as_str().into(),
         };
-        // The context first: if the name is taken, its files are left alone too.
+        // Write the context first, so that its files stay untouched if the name is taken.
         let former_pin = server.anchors.get().former().map(FleetAnchors::pin);
         let former_pin = former_pin.map(|pin| pin.to_string());
         if write_first_context(config, name, &context, former_pin.as_deref())? == Outcome::NameTaken {
@@ -72,11 +73,11 @@ impl<'a> FirstContext<'a> {
         self.certify(&folder.join(certificate), &folder.join(key))
     }
 
-    /// Registers the written operator with the fleet, unless its key is already known. A revoked
-    /// operator stays revoked.
+    /// Registers the host user with the fleet, unless its key is already registered. A revoked user
+    /// stays revoked.
     pub(super) async fn add_operator(&self) {
         let written = self.written.lock().clone();
-        // Another operator's credentials are renewed, but not registered.
+        // Another user's credentials are renewed, but not registered.
         let Some((name, key)) = written.filter(|(name, _)| *name == name_of(self.server)) else { return };
         let (ledger, id) = (&self.server.ledger, self.server.id);
         if ledger.read(|state| state.operators.get(&name).is_some_and(|operator| operator.key == key)) {
@@ -94,7 +95,7 @@ impl<'a> FirstContext<'a> {
         self.server.ledger.read(revoked)
     }
 
-    /// Whether `name` is the host operator of a removed server.
+    /// Returns whether `name` is the host user of a removed server.
     fn is_of_removed(&self, name: &str) -> bool {
         let server = name.strip_prefix(OF_HOSTS).and_then(|id| id.parse::<u64>().ok());
         let is_removed = |state: &State| Some(state.servers.get(&server?)?.standing.is_removed());
@@ -108,14 +109,14 @@ impl<'a> FirstContext<'a> {
     /// Renews the certificate unless at least a third of its lifetime is left.
     fn certify(&self, certificate: &Path, key: &Path) -> anyhow::Result<()> {
         let (pki, now_ms) = (&self.server.keys()?.pki, self.server.ledger.clock_ms());
-        // Discard a certificate and key of another fleet id. After a restore, the fleet has the
-        // same pin but a new id.
+        // Discard a certificate and key with another fleet ID. A restored fleet has the same pin
+        // but a new ID.
         let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
         // Also discard credentials from a removed server that ran on this host earlier.
         let present = present.filter(|peer| !self.is_of_removed(peer.spiffe.id()));
         let kept = present.as_ref().and_then(|_| read_key(key));
-        // Keep the existing name: two servers may share a host, or its user may be another
-        // operator.
+        // Keep the existing name: 2 servers may share a host, or the credentials may belong to
+        // another user.
         let name = present.as_ref().filter(|_| kept.is_some()).map(|peer| peer.spiffe.id().to_owned());
         let name = name.unwrap_or_else(|| name_of(self.server));
         let is_good =
@@ -145,7 +146,7 @@ impl<'a> FirstContext<'a> {
     }
 }
 
-/// The name of the operator of a server's own host.
+/// Returns the name of the server's host user.
 fn name_of(server: &Server) -> String {
     operator_of_host(server.id)
 }
@@ -155,7 +156,7 @@ fn read(certificate: &Path) -> Option<Peer> {
     Peer::of_certificates(&chain).ok()
 }
 
-/// Whether the certificate is of the authorities that the fleet has now.
+/// Returns whether the certificate file's chain ends in the fleet's current root.
 fn leads_up(certificate: &Path, anchors: &FleetAnchors) -> bool {
     let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let root = chain.ok().and_then(|chain| Pin::of_certificate(chain.last()?).ok());
@@ -175,9 +176,9 @@ mod tests {
     use super::*;
     use crate::operations::{founded::Founded, urls::UrlSettings};
 
-    /// A reboot removes the file where it lies in memory.
+    /// On a tmpfs, a reboot deletes the key file.
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_revoked_operator_of_the_host_comes_back_if_somebody_there_asks_and_not_by_itself() {
+    async fn revoked_host_user_is_restored_only_on_explicit_request() {
         let founded = Founded::start(UrlSettings::default()).await;
         let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
         let (config, key) = (home.path().join("config.toml"), home.path().join("local.key"));
@@ -201,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn an_operators_certificate_that_has_run_out_is_followed_by_another_for_the_same_key() {
+    async fn expired_host_certificate_is_renewed_with_same_key() {
         let founded = Founded::start(UrlSettings::default()).await;
         let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
         let (config, certificate, key) =
@@ -212,7 +213,7 @@ mod tests {
         write();
         assert_eq!(read(&certificate).unwrap(), first);
 
-        // Another key was written, and then the power failed.
+        // Simulate a power failure after a different key was written.
         let other = FleetPki::generate("other", server.ledger.clock_ms()).unwrap().pki;
         let other = other.issue(&LeafTerms::operator("server-1"), server.ledger.clock_ms()).unwrap();
         fs::write(&key, key_to_pem(&other.key).as_bytes()).unwrap();
@@ -221,7 +222,7 @@ mod tests {
         assert_eq!(Digest(*read(&certificate).unwrap().spki_fingerprint.as_bytes()), of_key);
         fs::write(&key, &its_key).unwrap();
 
-        // Nobody has typed anything for two years.
+        // Simulate 2 years without a renewal.
         let now_ms = server.ledger.clock_ms();
         let old_ms = now_ms - 2 * 366 * 24 * 3600 * 1000;
         let request = read_key(&key).unwrap().request().unwrap();

@@ -1,5 +1,6 @@
-//! Follows the state while the server runs: loads the fleet's keys when it becomes a voter or a new
-//! epoch begins, stores the other servers' addresses, and stops the server when it is removed.
+//! Applies changes in the replicated state to this server. Loads the fleet's keys when the server
+//! becomes a voter or a new epoch begins, persists the peers' addresses, and stops the server when
+//! it is removed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,17 +11,18 @@ use tokio::{sync::watch, time::Instant};
 use super::{certificate::Own, threads::StopReason};
 use crate::{identity::KnownServer, operations::Server};
 
-/// The polling interval for this server's removal. Raft's membership changes later than the state,
-/// and without a notification.
+/// The polling interval for this server's removal. The Raft membership changes after the state
+/// does, and without a notification.
 const TICK: Duration = Duration::from_secs(1);
-/// A removed voter keeps running until the group no longer needs it. It assumes so after this long
-/// without a leader.
+/// The time without a leader after which a removed voter assumes that its vote is no longer needed,
+/// and stops.
 const ALONE_AFTER: Duration = Duration::from_secs(10);
 
-/// Runs until it is dropped, or the server was removed.
+/// Watches the state until the future is dropped or the server is removed.
 ///
-/// Signals `reverify` at first, and whenever the fleet's CAs or servers' keys change. Start it only
-/// after the state has caught up: the CAs of an older state could refuse the leader's connection.
+/// Signals `reverify` once at the start, and whenever the fleet's CAs or server keys change. Start
+/// it only after the state has caught up, because outdated CAs could reject the leader's
+/// connection.
 pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Sender<()>, stop_reason: StopReason) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
     let (mut leaving, mut signalled) = (Leaving::default(), None);
@@ -45,8 +47,8 @@ pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Send
     }
 }
 
-/// Keeps the certificate valid while the server waits for its peers; never returns. The peers may
-/// be rejecting it until its clock, and with it its certificate, is corrected.
+/// Keeps the certificate valid while the server waits for its peers. Never returns. Peers may
+/// reject this server until its clock is corrected and its certificate reissued.
 pub(super) async fn keep_certificate(server: &Server, own: &Own) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -81,7 +83,7 @@ pub(super) fn take_keys(server: &Server, own: &Own) {
     }
 }
 
-/// Stores the other members' addresses on disk, for a start at which no other source is available.
+/// Persists the other members' addresses, for a start at which no other source is available.
 fn remember(server: &Server, own: &Own, id: u64) {
     let servers = server.ledger.read(|state| others(state, id));
     // Keep what is on disk: the state may not have caught up yet.
@@ -102,14 +104,15 @@ fn others(state: &State, id: u64) -> BTreeMap<u64, KnownServer> {
     known.collect()
 }
 
-/// How far this server's removal has come.
+/// Tracks the progress of this server's removal.
 #[derive(Debug, Default)]
 struct Leaving {
     without_leader: Option<Instant>,
 }
 
 impl Leaving {
-    /// Whether this server is removed in the state, and the group no longer needs its vote.
+    /// Returns whether the state lists this server as removed and the Raft group no longer needs
+    /// its vote.
     fn is_over(&mut self, server: &Server, id: u64) -> bool {
         let standing = server.ledger.read(|state| state.servers.get(&id).map(|record| record.standing));
         if !matches!(standing, Some(ServerStanding::Removed { .. })) {

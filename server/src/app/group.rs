@@ -1,5 +1,5 @@
-//! This server's part in the Raft group: opens its log with the peer transport, and announces its
-//! start.
+//! This server's membership in the Raft group: opens the log with the peer transport and announces
+//! each start to the peers.
 
 use std::sync::Arc;
 
@@ -27,28 +27,29 @@ use crate::{
     },
 };
 
-/// The message with which a replaced process stops. Two processes must not run as one server.
+/// The error with which a superseded process stops. Two processes must never run as the same
+/// server.
 const OVER: &str = "another process runs as this server since, on a copy of this data or with the data of which this is a copy; this one \
                     stops. Find it with `muster server list`, and keep one of the two: wipe the other's data directory, and bring it \
                     in as a new server with `muster server join`";
 
-/// The log and the connections to other servers. Nothing passes before [`Group::join_peers`].
+/// The Raft log and the peer connections. No peer traffic flows before [`Group::join_peers`].
 pub(super) struct Group {
     pub(super) consensus: Consensus<State>,
     pub(super) ledger: Ledger,
     pub(super) client: Client,
-    /// Tells each open peer connection to verify its peer's certificate again.
+    /// Signals each open peer connection to verify its peer's certificate again.
     pub(super) reverify: watch::Sender<()>,
     access: RaftAccess,
     memory: Memory,
-    /// Ends the listener for other servers.
+    /// Stops the peer listener.
     hangs_up: CancellationToken,
 }
 
-/// Opens the log of server `id`.
+/// Opens the Raft log of server `id`.
 ///
 /// # Errors
-/// A data directory that is in use or damaged, or another server's.
+/// Fails if the data directory is in use, is corrupt or belongs to another server.
 pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
     let (access, memory) = (RaftAccess::default(), Memory::default());
     let client = Client::new(access.clone(), memory.clone());
@@ -60,12 +61,12 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
 }
 
 impl Group {
-    /// Listens to the other servers and announces this start to them. Returns when this server may
-    /// take part: if there are other voters, when one of them has accepted it. The others are asked
-    /// until each has answered.
+    /// Starts the peer listener and announces this start to the other servers. Returns once this
+    /// server may participate, which requires acceptance by one other voter if there are any. The
+    /// announcement continues in the background until every peer has responded.
     ///
     /// # Errors
-    /// A sentence with what to do, if a peer knows that this server must not take part.
+    /// Returns a message with advice if a peer rejects this server.
     pub(super) async fn join_peers(&self, running: &Running, socket: TcpListener) -> anyhow::Result<()> {
         let Running { config, server, own, id, stop_reason, shutdown, .. } = running;
         let (id, fleet, start) = (*id, server.fleet.to_string(), Start::new(self.consensus.generation()));
@@ -129,17 +130,17 @@ impl Group {
         Ok(())
     }
 
-    /// Shuts the log down, and only then the peer listener: the next leader needs this server's
-    /// vote during the handover.
+    /// Shuts down the log and then the peer listener. The next leader needs this server's vote
+    /// during the leadership transfer.
     pub(super) async fn shutdown(&self) {
         self.consensus.shutdown().await;
         self.hangs_up.cancel();
     }
 
-    /// Founds a group of this one server, if it belongs to none.
+    /// Initialises a single-server Raft group, unless this server already belongs to one.
     ///
     /// # Errors
-    /// If the log refuses.
+    /// Fails if the Raft log cannot be initialised.
     pub(super) async fn found(&self, config: &Config) -> anyhow::Result<()> {
         self.consensus
             .initialize(Peer { address: config.server.peer_address() })
@@ -149,7 +150,7 @@ impl Group {
     }
 }
 
-/// Returns the recorded identity key of each server, by id. A server's TLS key is its identity key.
+/// Returns the recorded identity key of each server, by ID. A server's TLS key is its identity key.
 pub(super) fn identity_keys(ledger: &Ledger) -> Vec<(String, Pin)> {
     ledger.read(|state| state.servers.values().map(|it| (it.id.to_string(), Pin::from_bytes(it.key.0))).collect())
 }

@@ -1,4 +1,4 @@
-//! One listener per role, each with its own anchors, limits and services.
+//! The server's listeners. Each serves one role and has its own trust anchors, limits and services.
 
 pub mod memory;
 
@@ -37,47 +37,50 @@ use crate::{
     web::{certificate::WebCertificate, grpc::GrpcMetrics},
 };
 
-/// Limits for unknown machines. A whole rack behind one address may boot at once, and wait hours
-/// for an operator.
+/// Limits for unapproved machines. A whole rack behind one address may boot at once and wait hours
+/// for approval.
 const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle: Some(IDLE_MAX) };
-/// Limits for nodes. Each holds one connection, or two during a renewal. A site of 4,000 may share
-/// one address, but no single address can take all slots.
+/// Limits for nodes. Each holds 1 connection, or 2 during a renewal. A site of 4,000 nodes may
+/// share one address, but no address can take all slots.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
-/// People and pipelines.
+/// Limits for users and pipelines.
 const OPERATORS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
-/// Machines without an agent, which fetch one file each, within seconds. A rack may stand behind
-/// one address.
+/// Limits for agentless machines, which each fetch one file within seconds. A rack may share one
+/// address.
 const DISCOVERY: Limits = Limits { connections: 4_096, per_network: 512, idle: None };
-/// Operators' browsers, each with a handful of connections; a site may stand behind one address.
+/// Limits for browsers, which each open several connections. A site may share one address.
 const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None };
-/// How long a connection may be open without an active call. Clients connect only when they have a
-/// request; agents and watches keep a call open.
+/// The idle timeout for a connection without an active call. Clients connect only when they have a
+/// request, and agents and watches keep a call open.
 const IDLE_MAX: Duration = Duration::from_secs(15);
-/// Messages from unknown machines: the largest facts and CSR that the state takes are 24 KiB,
-/// signatures and keys less than one.
+/// The maximum message size from unapproved machines. The largest accepted facts and CSR total 24
+/// KiB, and signatures and keys need less than 1 KiB.
 const FROM_STRANGERS_MAX: usize = 32 * 1024;
-/// Messages from agents: a CSR, facts and a page of log lines fit many times.
+/// The maximum message size from agents. It is many times the size of a CSR, facts or a batch of
+/// log lines.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
-/// Messages from operators: an imported PKI and a cluster file with thousands of named nodes.
+/// The maximum message size from users. It fits an imported PKI and a cluster file with thousands
+/// of named nodes.
 const FROM_OPERATORS_MAX: usize = 4 * 1024 * 1024;
-/// Messages to agents: an instruction with its payloads; tonic's own default is no limit.
+/// The maximum message size to agents. It fits an instruction with its payloads. tonic has no
+/// default limit.
 const TO_AGENTS_MAX: usize = 16 * 1024 * 1024;
-/// Messages to operators: a list of ten thousand nodes with their facts and steps is about 30 MiB,
-/// and the command line takes as much as this.
+/// The maximum message size to users, which matches the CLI's limit. A list of 10,000 nodes with
+/// their facts and steps is about 30 MiB.
 const TO_OPERATORS_MAX: usize = 64 * 1024 * 1024;
 /// A peer that disappears silently is noticed within the keep-alive interval plus its timeout.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Concurrent calls per operator connection. The command line needs only a few.
+/// The maximum concurrent calls per user connection. The CLI needs only a few.
 const OPERATORS_CALLS: u32 = 32;
-/// Concurrent calls per node connection: its stream, and a renewal.
+/// The maximum concurrent calls per node connection: its stream and a renewal.
 const MACHINES_CALLS: u32 = 2;
-/// Concurrent calls per connection of an unknown machine: one enrolment.
+/// The maximum concurrent calls per connection of an unapproved machine: one enrolment.
 const STRANGERS_CALLS: u32 = 1;
 /// The HTTP/2 flow-control window for machines, per stream and per connection. It is small because
-/// ten thousand of them may all be hostile.
+/// all 10,000 machines could be malicious.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
-/// Bytes of headers: ours are small.
+/// The maximum size of request headers in bytes.
 const HEADERS_MAX: u32 = 8 * 1024;
 
 /// The sockets for machines.
@@ -86,7 +89,7 @@ pub(super) struct Machines {
     pub(super) nodes: TcpListener,
 }
 
-/// All sockets except the one for other servers.
+/// All sockets except the peer socket.
 pub(super) struct Sockets {
     pub(super) machines: Machines,
     pub(super) operators: TcpListener,
@@ -94,14 +97,14 @@ pub(super) struct Sockets {
     pub(super) dashboard: Option<TcpListener>,
 }
 
-/// The socket from which stock kubeadm fetches discovery files.
+/// The socket from which kubeadm fetches discovery files.
 pub(super) struct Web {
     pub(super) socket: TcpListener,
-    /// The operator's own certificate. Without it, the server's fleet certificate is used.
+    /// The user-supplied web certificate. If absent, the server's fleet certificate is used.
     pub(super) certificate: Option<Arc<WebCertificate>>,
 }
 
-/// What listeners have in common.
+/// The state shared by all listeners.
 pub(super) struct Listen<'a> {
     pub(super) server: &'a Server,
     pub(super) identity: Arc<IdentityCell>,
@@ -109,8 +112,8 @@ pub(super) struct Listen<'a> {
 }
 
 impl Listen<'_> {
-    /// Starts the listener for operators. Most calls wait until `serves` is cancelled. The future
-    /// ends when the listener has drained.
+    /// Starts the admin API listener. Most calls block until `serves` is cancelled. The returned
+    /// future completes when the listener has drained.
     pub(super) fn to_operators(
         &self,
         socket: TcpListener,
@@ -126,8 +129,8 @@ impl Listen<'_> {
         middleware::guard_operators(admin, self.server.clone(), serves.clone())
     }
 
-    /// Starts the listener for operators' browsers, whose calls wait like those of
-    /// [`Listen::to_operators`]; the future ends when it has drained.
+    /// Starts the dashboard listener, whose calls block like those of [`Listen::to_operators`]. The
+    /// returned future completes when the listener has drained.
     pub(super) fn to_browsers(
         &self,
         socket: TcpListener,
@@ -144,7 +147,8 @@ impl Listen<'_> {
         })
     }
 
-    /// Starts the listeners for machines; the future ends when they have drained.
+    /// Starts the enrolment and node listeners. The returned future completes when both have
+    /// drained.
     pub(super) fn to_machines(&self, sockets: Machines) -> anyhow::Result<impl Future<Output = ()> + use<>> {
         let enrolment = EnrolmentServiceServer::new(Enrolment::new(self.server.clone()))
             .max_decoding_message_size(FROM_STRANGERS_MAX)
@@ -161,7 +165,8 @@ impl Listen<'_> {
         })
     }
 
-    /// Starts the listener for machines without an agent; the future ends when it has drained.
+    /// Starts the discovery listener for agentless machines. The returned future completes when it
+    /// has drained.
     pub(super) fn to_kubeadm(&self, web: Web) -> anyhow::Result<impl Future<Output = ()> + use<>> {
         let shown: Arc<dyn ResolvesServerCert> = match &web.certificate {
             Some(certificate) => certificate.clone(),
@@ -202,7 +207,8 @@ impl Listen<'_> {
         let verifier = role.map(|role| self.server.anchors.caller_verifier(role, is_recorded));
         let mut tls = server_config_with(self.identity.clone(), verifier)?;
         tls.time_provider = Arc::new(FleetClock(self.server.ledger.clone()));
-        // A socket wakes the runtime that has made it, and that was the one of the log.
+        // Re-register the socket with the work runtime. It was created on the main runtime, and
+        // would wake that one.
         let socket = TcpListener::from_std(socket.into_std()?)?;
         let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());
         let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Operators);
@@ -221,7 +227,7 @@ impl Listen<'_> {
             .keep_alive_interval(KEEPALIVE_INTERVAL)
             .keep_alive_timeout(KEEPALIVE_TIMEOUT)
             .max_header_list_size(HEADERS_MAX)
-            // gRPC has no use for it.
+            // gRPC does not need the Date header.
             .auto_date_header(false);
         Ok(http2::serve(incoming, settings, GrpcMetrics::of_contracts().layer(service), stop))
     }

@@ -1,4 +1,4 @@
-//! The health loop: once a second it runs the health checks and records this server's metrics.
+//! The health loop, which runs the health checks and records this server's metrics once a second.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,55 +15,56 @@ use crate::{
     web::{self, Check, HealthReporter, fleet::FleetSampler, metrics},
 };
 
-/// How often everything is looked at.
+/// The interval of the health loop.
 const EVERY: Duration = Duration::from_secs(1);
-/// Metrics about nodes need a scan of all nodes. For each group of this many nodes, the scans are
-/// one second further apart.
+/// Node metrics require a scan of all nodes. The scan interval grows by 1 second per this many
+/// nodes.
 const NODES_PER_LOOK: usize = 1_000;
-/// The most seconds between two scans. Prometheus usually asks every 15 seconds.
+/// The maximum interval between node scans, in seconds. Prometheus usually scrapes every 15
+/// seconds.
 const LOOKS_APART_MAX: usize = 5;
-/// Maximum entries by which the state may lag behind the log. With more, this server's answers are
-/// stale.
+/// The maximum number of entries by which the state may lag behind the log before this server
+/// counts as stale.
 const LAG_MAX: u64 = 1_000;
 
-/// Certificates are valid from five minutes before they are made: a clock that is further behind
-/// refuses new ones.
+/// The maximum tolerated clock offset. Certificates are backdated by 5 minutes, so a clock that is
+/// further behind rejects new ones.
 const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
 
-/// How far a start has come, as health and metrics see it.
+/// The startup progress, as input for health checks and metrics.
 #[derive(Clone)]
 pub(super) struct Stage(watch::Sender<HealthInputs>);
 
 #[derive(Clone)]
 struct HealthInputs {
-    /// Why the server is sealed, if it is.
+    /// The reason why the server is sealed, if it is.
     sealed: Option<String>,
-    /// The replicated truth, once it is open.
+    /// The state store, once it is open.
     ledger: Option<Ledger>,
     /// This server's certificate, once it is known.
     shown: Option<Arc<IdentityCell>>,
-    /// The server serves: others have let it take part, and its state is up to date.
+    /// Whether the server is serving: its peers have accepted it and its state has caught up.
     serves: bool,
 }
 
 impl Stage {
-    /// At the very beginning.
+    /// Creates the initial stage, in which the server is still sealed.
     pub(super) fn starting() -> Self {
         let sealed = Some("looking for the seal key".to_owned());
         Self(watch::Sender::new(HealthInputs { sealed, ledger: None, shown: None, serves: false }))
     }
 
-    /// The seal key is missing or wrong.
+    /// Records that the seal key is missing or wrong.
     pub(super) fn sealed(&self, why: &str) {
         self.0.send_modify(|seen| seen.sealed = Some(why.to_owned()));
     }
 
-    /// The seal key was found.
+    /// Records that the seal key was found.
     pub(super) fn unsealed(&self) {
         self.0.send_modify(|seen| seen.sealed = None);
     }
 
-    /// The log is open.
+    /// Records that the Raft log is open.
     pub(super) fn opened(&self, ledger: &Ledger) {
         self.0.send_modify(|seen| seen.ledger = Some(ledger.clone()));
     }
@@ -73,13 +74,13 @@ impl Stage {
         self.0.send_modify(|seen| seen.shown = Some(identity));
     }
 
-    /// The server serves machines and operators from now on.
+    /// Records that the server has started serving machines and users.
     pub(super) fn serves(&self) {
         self.0.send_modify(|seen| seen.serves = true);
     }
 }
 
-/// Reports until it is dropped.
+/// Reports health and metrics until the future is dropped.
 pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReporter) {
     let (mut sampler, mut before, mut tick) = (FleetSampler::default(), metrics::Raft::default(), interval(EVERY));
     for look in 0_usize.. {
@@ -116,7 +117,7 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
     }
 }
 
-/// The readiness checks. `silence` is the time since a majority was last confirmed.
+/// Runs the readiness checks. `silence` is the time since a quorum was last confirmed.
 fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence: Option<Duration>) -> Vec<Check> {
     let Some(status) = status else {
         return vec![Check::new("seal", sealed), Check::new("log", Some("not open yet".to_owned()))];
@@ -141,7 +142,8 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
     ]
 }
 
-/// Fails if this server's certificate has expired. Other servers reject it then.
+/// Returns a check that fails if this server's certificate has expired, in which case its peers
+/// reject it.
 fn certificate(shown: &Peer, now_ms: u64) -> Check {
     let run_out = (now_ms > shown.not_after_ms).then(|| {
         format!(
@@ -152,8 +154,8 @@ fn certificate(shown: &Peer, now_ms: u64) -> Check {
     Check::new("certificate", run_out)
 }
 
-/// Fails if this server's clock is far off. It would reject valid certificates because of their
-/// dates.
+/// Returns a check that fails if this server's clock is so far off that it would reject valid
+/// certificates.
 fn clock(status: &Status, now_ms: u64) -> Check {
     let offset_ms = status.members.get(&status.id).and_then(|own| own.clock_offset_ms).unwrap_or(0);
     let wrong = (offset_ms.unsigned_abs() > CLOCK_OFF_MAX_MS).then(|| {
@@ -208,14 +210,14 @@ mod tests {
     }
 
     #[test]
-    fn a_server_is_ready_only_if_it_serves_and_could_take_a_change() {
+    fn readiness_requires_serving_and_quorum() {
         assert_eq!(failed(true, None), [""; 0]);
         assert_eq!(failed(true, Some(70)), ["majority"], "it leads in its own eyes only");
         assert_eq!(failed(false, None), ["start"], "it waits for others");
     }
 
     #[test]
-    fn a_server_whose_clock_is_wrong_says_what_it_should_show() {
+    fn clock_check_reports_local_and_expected_time() {
         let said = |offset_ms| {
             let mut status = mk_status(1, [mk_member(1, true, None, Some(0))]);
             status.members.get_mut(&1).unwrap().clock_offset_ms = Some(offset_ms);

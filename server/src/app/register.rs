@@ -1,5 +1,5 @@
 //! Registers each start with the fleet: this server's addresses, keys, version and start count.
-//! This is also how the founder gets its server record.
+//! This also creates the record of a fleet's first server.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::{
     ledger::{Ledger, ProposeError},
 };
 
-/// Pause between attempts. Retrying faster is useless while there is no leader.
+/// The retry interval. Retrying faster is useless while there is no leader.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What this start says of itself.
+/// Builds the command that registers this start.
 pub(super) fn start(config: &Config, own: &Own, server: u64, sealing_key: Bytes, generation: u64) -> RecordServer {
     RecordServer {
         server,
@@ -30,7 +30,7 @@ pub(super) fn start(config: &Config, own: &Own, server: u64, sealing_key: Bytes,
     }
 }
 
-/// Proposes the registration until it is applied. A final refusal stops the server.
+/// Proposes the registration until it is applied. A permanent rejection stops the server.
 pub(super) async fn run(ledger: Ledger, start: RecordServer, stop_reason: StopReason) {
     loop {
         match ledger.propose(start.clone()).await {
@@ -45,7 +45,7 @@ pub(super) async fn run(ledger: Ledger, start: RecordServer, stop_reason: StopRe
     }
 }
 
-/// Trying again would not change it.
+/// Returns whether a rejection is permanent, so that retrying cannot help.
 fn is_final(refusal: &Refusal) -> bool {
     matches!(
         refusal,

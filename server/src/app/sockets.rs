@@ -1,4 +1,4 @@
-//! All listeners of a server, bound before it does anything else.
+//! Binds the server's listening sockets at the start of the process.
 
 use std::{io, net::SocketAddr};
 
@@ -7,11 +7,12 @@ use tokio::net::{TcpListener, TcpSocket};
 
 use crate::config::{Config, Ports};
 
-/// The listen backlog; `net.core.somaxconn` may lower it. After a power cut many machines connect
-/// within milliseconds, and the kernel resets some of the connections that do not fit.
+/// The listen backlog, which `net.core.somaxconn` may lower. After a power failure many machines
+/// connect within milliseconds, and the kernel resets some connections if the backlog overflows.
 const WAITING_MAX: u32 = 4096;
 
-/// Sockets, bound before anything else so that a taken port fails in the first second.
+/// The server's listening sockets. They are bound first, so that a port conflict fails startup
+/// immediately.
 pub struct Sockets {
     pub(super) enrolment: TcpListener,
     pub(super) nodes: TcpListener,
@@ -22,7 +23,7 @@ pub struct Sockets {
     pub(super) dashboard: Option<TcpListener>,
 }
 
-/// As [`TcpListener::bind`], with a larger backlog.
+/// Binds a listener like [`TcpListener::bind`], but with a larger backlog.
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     // Lets a restarted server bind its port while old connections are still closing.
@@ -32,9 +33,9 @@ fn listen(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 impl Sockets {
-    /// Binds every listener of the configuration. Ports that were 0 are then known.
+    /// Binds all configured listeners. For port 0, the kernel chooses a free port.
     pub fn bind(config: &Config) -> anyhow::Result<Self> {
-        // Without `..`, so that a new port does not compile until it is bound.
+        // Destructure without `..`, so that adding a port without binding it fails to compile.
         let Ports { enrolment, nodes, operators, peers, http } = config.server.ports;
         let bind = |what: &str, port: u16| {
             let address = config.server.socket(port);
@@ -52,7 +53,7 @@ impl Sockets {
         })
     }
 
-    /// The configuration with the ports that were really bound.
+    /// Returns `config` updated with the ports that were actually bound.
     pub fn settle(&self, mut config: Config) -> anyhow::Result<Config> {
         let ports = &mut config.server.ports;
         ports.enrolment = self.enrolment.local_addr()?.port();

@@ -1,5 +1,4 @@
-//! What kind of start this is, from what lies in and beside the data directory. Decides and
-//! refuses; changes nothing.
+//! Determines the start mode from the data directory and the marker file. Has no side effects.
 
 use std::{num::NonZeroU64, path::Path};
 
@@ -14,20 +13,20 @@ use crate::{
     },
 };
 
-/// The number of a fleet's first server.
+/// The ID of a fleet's first server.
 const FOUNDER: u64 = 1;
 
-/// How this server starts.
+/// The mode in which this server starts.
 #[derive(Debug)]
 pub(super) enum Start {
-    /// Nothing is there: it founds a fleet.
+    /// There is no existing data, so the server creates a new fleet.
     Found,
-    /// As the server that it was.
+    /// The server resumes with its stored identity.
     Resume(Box<Identity>),
 }
 
 impl Start {
-    /// The server's number.
+    /// Returns the server ID.
     pub(super) fn server(&self) -> u64 {
         match self {
             Self::Found => FOUNDER,
@@ -35,16 +34,17 @@ impl Start {
         }
     }
 
-    /// Nothing was sealed yet, so a seal key may be made.
+    /// Returns whether this is the first start. Nothing is sealed yet, so a seal key may be
+    /// generated.
     pub(super) const fn is_first(&self) -> bool {
         matches!(self, Self::Found)
     }
 }
 
-/// Looks at data directory, marker and settings.
+/// Determines the start mode from the data directory, marker file and configuration.
 ///
 /// # Errors
-/// If this host must not start as it is; the sentence says what to do.
+/// Returns a message with advice if this host must not start in its current state.
 pub(super) fn look(config: &Config) -> anyhow::Result<Start> {
     let (data_dir, marker) = (&config.server.data_dir, marker::path(config));
     let places = DataPaths { data_dir, marker: &marker };
@@ -72,12 +72,12 @@ fn decide(
             "{data_dir} holds a request to join a fleet, and `muster server join` has not seen it granted: run the same \
              `muster server join …` again, also if it was approved meanwhile, and `muster serve` when that has ended well"
         ),
-        // The marker shows that this server id had a log before. A marker with another id is from
+        // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
             bail!("{data_dir} has an identity but no log any more. {}", gone(&marker, places))
         }
-        // If there is no log yet, the server has just joined or is founding the fleet.
+        // If there is no log yet, the server has just joined or is creating the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
         (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", gone(&marker, places)),
         (None, true, None) => bail!(
@@ -88,8 +88,8 @@ fn decide(
     }
 }
 
-/// The message for a host that has lost its data. It must not come back under its old id, or found
-/// a new fleet by mistake.
+/// Returns the error message for a host that has lost its data. Such a host must not reuse its old
+/// ID or accidentally create a new fleet.
 fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(
@@ -150,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_directory_founds_and_a_used_one_goes_on() {
+    fn empty_directory_creates_fleet_and_used_one_resumes() {
         assert!(matches!(decide(None, false, None, mk_places()), Ok(Start::Found)));
         let resumed = decide(Some(mk_member(3)), true, mk_marker(), mk_places()).unwrap();
         assert_eq!((resumed.server(), resumed.is_first()), (3, false));
     }
 
     #[test]
-    fn a_start_that_was_cut_off_goes_on() {
+    fn interrupted_first_start_resumes() {
         for standing in [true, false] {
             let founder = decide(Some(mk_identity(MembershipStatus::Founder)), standing, None, mk_places()).unwrap();
             assert_eq!(founder.server(), 1);
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_whose_data_is_gone_is_told_how_to_come_back_under_a_new_number() {
+    fn lost_data_error_explains_how_to_rejoin() {
         for told in [
             refusal(None, false, mk_marker()),
             refusal(None, true, mk_marker()),
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_joined_anew_starts_under_its_new_number_whatever_it_was_before() {
+    fn rejoined_host_ignores_stale_marker() {
         for before in [Marker { server: 2, fleet: "f".into() }, Marker { server: 3, fleet: "another".into() }] {
             let started = decide(Some(mk_member(3)), false, Some(before), mk_places()).unwrap();
             assert_eq!(started.server(), 3);
@@ -186,18 +186,18 @@ mod tests {
     }
 
     #[test]
-    fn a_log_without_an_identity_is_nobodys() {
+    fn log_without_identity_is_rejected() {
         assert!(refusal(None, true, None).contains("identity.json"));
     }
 
     #[test]
-    fn a_request_to_join_is_no_server_yet() {
+    fn unfinished_join_request_prevents_start() {
         let told = refusal(Some(mk_identity(MembershipStatus::Applicant)), false, None);
         assert!(told.contains("muster server join"), "{told}");
     }
 
     #[test]
-    fn a_number_in_the_settings_must_be_the_one_on_disk() {
+    fn configured_id_must_match_stored_id() {
         let check = |written, start: &Start| check_id(NonZeroU64::new(written), start).map_err(|err| err.to_string());
         assert_eq!(check(0, &Start::Found), Ok(()));
         assert_eq!(check(1, &Start::Found), Ok(()));

@@ -1,5 +1,5 @@
-//! The server's threads, and its reason for stopping. The log and peer connections run on the main
-//! runtime, all other work on the threads here.
+//! The server's work threads and its stop signal. The Raft log and peer connections run on the main
+//! runtime, and all other work runs on the work threads.
 
 mod pace;
 
@@ -20,16 +20,16 @@ use tokio_util::sync::CancellationToken;
 use self::pace::Pace;
 use crate::sessions::Sessions;
 
-/// How long a stopping server waits for a task that blocks its thread, such as a name lookup.
+/// The shutdown timeout for a task that blocks its thread, such as a DNS lookup.
 const END_WITHIN: Duration = Duration::from_secs(1);
-/// A busy thread takes every so many tasks from those that the log or the disk has woken. With
-/// tokio's 31, a flood of handshakes would hold their replies back.
+/// Tokio's `global_queue_interval`: how often a busy thread polls tasks that the log or the disk
+/// has woken. With the default of 31, a flood of handshakes would delay their replies.
 const REMOTE_EVERY: u32 = 3;
-/// What the system calls these threads.
+/// The OS name of the work threads.
 const NAME: &str = "work";
 
-/// The threads for clients and background tasks. A thousand TLS handshakes, or planning for ten
-/// thousand machines, can keep them busy for seconds without delaying a heartbeat.
+/// The threads for clients and background tasks. 1,000 TLS handshakes, or planning for 10,000
+/// machines, can keep them busy for seconds without delaying a Raft heartbeat.
 pub(super) struct WorkThreads {
     handle: Handle,
     stop: CancellationToken,
@@ -38,17 +38,17 @@ pub(super) struct WorkThreads {
 }
 
 impl WorkThreads {
-    /// Starts one thread per two cores: waking a thread on another core costs more than most tasks.
-    /// They work in batches while many agents attach to `sessions`.
+    /// Starts 1 thread per 2 cores, because waking a thread on another core costs more than most
+    /// tasks. The threads work in batches while many agents attach to `sessions`.
     ///
     /// # Errors
-    /// If the system gives no more threads.
+    /// Fails if a thread or the runtime cannot be created.
     pub(super) fn start(sessions: Sessions) -> io::Result<Self> {
         Self::with(thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2)), sessions)
     }
 
     fn with(threads: usize, sessions: Sessions) -> io::Result<Self> {
-        // The scheduler for one thread has no LIFO slot, so it keeps a batch together.
+        // The current-thread scheduler has no LIFO slot, so it keeps a batch together.
         let mut builder = if threads == 1 { Builder::new_current_thread() } else { Builder::new_multi_thread() };
         builder.global_queue_interval(REMOTE_EVERY);
         let pace = Mutex::new(Pace::new(Instant::now()));
@@ -58,7 +58,8 @@ impl WorkThreads {
         });
         let (stop, (began, begun), (ends, ended)) = (CancellationToken::new(), mpsc::channel(), mpsc::channel());
         let stopped = stop.clone().cancelled_owned();
-        // This thread owns the runtime: tokio does not let a task of another one drop it.
+        // A dedicated thread owns the runtime, because Tokio does not allow dropping a runtime from
+        // an async task.
         thread::Builder::new().name(NAME.to_owned()).spawn(move || {
             let _ends = ends;
             match builder.build() {
@@ -72,7 +73,7 @@ impl WorkThreads {
         Ok(Self { handle: begun.recv().map_err(io::Error::other)??, stop, ended: Mutex::new(ended) })
     }
 
-    /// Tasks that are spawned while the guard lives run on these threads.
+    /// Enters the work runtime. Tasks spawned while the guard is alive run on the work threads.
     pub(super) fn enter(&self) -> EnterGuard<'_> {
         self.handle.enter()
     }
@@ -80,14 +81,14 @@ impl WorkThreads {
 
 impl Drop for WorkThreads {
     fn drop(&mut self) {
-        // Their tasks use sockets of the main runtime, and print warnings. So they must end before
-        // it does.
+        // The tasks must end before the main runtime, because they use its sockets and would log
+        // warnings.
         self.stop.cancel();
         let _ = self.ended.get_mut().recv_timeout(END_WITHIN);
     }
 }
 
-/// Where tasks say that the server must end. Cheap to clone.
+/// A signal with which any task can stop the server with an error. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct StopReason(watch::Sender<Option<String>>);
 
@@ -96,7 +97,7 @@ impl StopReason {
         Self(watch::Sender::new(None))
     }
 
-    /// Stops the server with a message for its operator. Only the first reason is kept.
+    /// Stops the server with an error message. Only the first reason is kept.
     pub(super) fn end(&self, why: anyhow::Error) {
         self.0.send_if_modified(|reason| {
             let first = reason.is_none();
@@ -107,7 +108,7 @@ impl StopReason {
         });
     }
 
-    /// Waits for a reason.
+    /// Waits until a task stops the server, and returns the reason.
     pub(super) async fn reason(&self) -> anyhow::Error {
         let mut watch = self.0.subscribe();
         let reason = watch.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
@@ -126,14 +127,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_task_that_is_running_has_ended_when_the_threads_are_dropped() {
+    async fn drop_waits_for_running_task() {
         for threads in [1, 3] {
             let (work, held) = (WorkThreads::with(threads, Sessions::default()).unwrap(), Arc::new(()));
             let ((began, has_begun), stop, in_task) = (mpsc::channel(), work.stop.clone(), held.clone());
             work.handle.spawn(async move {
                 let _held = in_task;
                 began.send(()).unwrap();
-                // Keeps its thread until the drop has begun.
+                // Block the thread until the drop has started.
                 while !stop.is_cancelled() {
                     thread::yield_now();
                 }
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_task_that_blocks_its_thread_does_not_keep_a_server_from_stopping() {
+    async fn blocked_thread_does_not_prevent_shutdown() {
         let work = WorkThreads::with(1, Sessions::default()).unwrap();
         let ((began, has_begun), (release, released)) = (mpsc::channel(), mpsc::channel());
         let blocked = work.handle.spawn(async move {
@@ -160,13 +161,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_threads_pause_while_many_agents_attach() {
+    async fn threads_pause_during_attach_burst() {
         let sessions = Sessions::default();
         let (work, began) = (WorkThreads::with(1, sessions.clone()).unwrap(), Instant::now());
         let burst = work.handle.spawn(async move {
             for _ in 0..20 {
                 (0..100).for_each(|_| sessions.open(&"node".into()).take_place());
-                // An event for which the thread has to look.
+                // A timer forces the thread to park.
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         });

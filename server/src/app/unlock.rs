@@ -1,5 +1,5 @@
-//! This server's private keys: decrypted with its seal key, or generated at the first start.
-//! Nothing is served before that.
+//! Decrypts this server's private keys with its seal key, or generates them at the first start. The
+//! server does not serve until then.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::{
     identity::{Identity, IdentityError, MembershipStatus, Private, seal_key},
 };
 
-/// How often a sealed server looks for its key again.
+/// The interval at which a sealed server retries its seal key.
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// This server's identity with its decrypted private keys.
@@ -23,11 +23,11 @@ pub(super) struct Unlocked {
     pub(super) private: Private,
 }
 
-/// Waits for the seal key. While it is missing or wrong, the server stays sealed: it reports that,
-/// changes nothing, and tries again.
+/// Waits for the seal key. While the key is missing or wrong, the server reports that it is sealed,
+/// changes nothing and retries.
 ///
 /// # Errors
-/// Errors that a retry would not fix.
+/// Fails on errors that a retry would not fix.
 pub(super) async fn wait(
     config: &Config,
     mut start: Start,
@@ -55,7 +55,8 @@ pub(super) async fn wait(
     }
 }
 
-/// One attempt. The inner error returns `start` for the next attempt.
+/// Makes one attempt to unlock. The inner error is retryable and returns `start` for the next
+/// attempt.
 fn unlock(
     config: &Config,
     start: Start,
@@ -63,7 +64,7 @@ fn unlock(
 ) -> anyhow::Result<Result<Unlocked, (Start, anyhow::Error)>> {
     let key = match seal_key::find(config, start.is_first(), |path| progress.key_made(path)) {
         Ok(key) => key,
-        // A first start makes its own key file. If it can't, there is no key to wait for.
+        // The first start creates its own key file. If that fails, there is no key to wait for.
         Err(err) if start.is_first() && config.seal.kind == SealKind::File && !config.seal_path().exists() => {
             return Err(err.context("no seal key can be made"));
         }

@@ -1,4 +1,5 @@
-//! Small tasks that run while a server serves; each until it is dropped.
+//! Small background tasks that run while the server is serving. Each runs until its future is
+//! dropped.
 
 use std::time::{Duration, Instant};
 
@@ -11,18 +12,19 @@ use crate::{
     peers::Peer,
 };
 
-/// Interval between checks of cluster CAs. A new machine takes longer than this until it needs
-/// them.
+/// The interval between checks of cluster CAs. A new machine takes longer than this to need them.
 const AUTHORITIES_EVERY: Duration = Duration::from_secs(30);
-/// Minimum interval between reports of a copied server, whose supervisor will keep restarting it.
+/// The minimum interval between reports of a cloned server, whose supervisor will keep restarting
+/// it.
 const COPIES_EVERY: Duration = Duration::from_secs(600);
-/// How often the leader is asked whether a majority answers it.
+/// The interval between checks that the leader has a quorum.
 const MAJORITY_EVERY: Duration = Duration::from_secs(1);
-/// A voter answers several times a second; one that has not for so long does not count now.
+/// The silence after which a voter no longer counts towards the quorum. Voters respond several
+/// times a second.
 const ANSWERS_WITHIN_MS: u64 = 1_000;
-/// Between two attempts to replace data keys; without a leader there is nothing to hurry for.
+/// The retry interval for re-wrapping the data keys. Retrying faster is useless without a leader.
 const RESEAL_EVERY: Duration = Duration::from_secs(2);
-/// Between two attempts to save a snapshot, which may have failed because of a full disk.
+/// The retry interval for saving a Raft snapshot, which may have failed because the disk is full.
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
 
 /// On the leader, renews the CA certificates of clusters that have no machines yet, so that they
@@ -39,8 +41,8 @@ pub(super) async fn authorities(server: Server) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
 }
 
-/// Logs and records processes that claim to be an already running server, as on a cloned machine.
-/// They are refused, but an operator should know of them.
+/// Logs and records processes that claim the identity of a running server, for example on a cloned
+/// machine. They are already rejected, but an administrator should be informed.
 pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
     while let Some((server, Peer { address })) = seen.recv().await {
         tracing::error!(
@@ -56,9 +58,8 @@ pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>
     }
 }
 
-/// Checks regularly that a majority of the voters answers the leader, so that health checks and
-/// responses to operators can report when none does. A partitioned leader and its followers do not
-/// notice that by themselves.
+/// Periodically checks that the leader has a quorum, so that health checks and API responses can
+/// report its loss. A partitioned leader and its followers do not otherwise detect it.
 pub(super) async fn majority(server: Server) {
     loop {
         let moment = Instant::now();
@@ -69,8 +70,8 @@ pub(super) async fn majority(server: Server) {
     }
 }
 
-/// Saves a snapshot as soon as the state's version changes. A later program then need not know the
-/// old version, which it would otherwise meet in the log.
+/// Saves a Raft snapshot as soon as the state version changes. Later binaries then never replay log
+/// entries of the old version, and need not support it.
 pub(super) async fn version(server: Server) {
     let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
     // Start from the default, not the current version: the server may have stopped before that
@@ -94,8 +95,8 @@ pub(super) async fn version(server: Server) {
     }
 }
 
-/// After this server's seal key has changed, re-wraps its data keys in the state with the new key,
-/// and logs when that is done. Does nothing if the settings name no previous key.
+/// Re-wraps this server's data keys in the state after its seal key has changed, and logs when that
+/// is done. Does nothing unless `seal.previous` is set.
 pub(super) async fn reseal(server: Server) {
     while server.keyring.own().before.is_some() {
         match reseal_secrets::replace_copies(&server).await {
@@ -120,7 +121,7 @@ mod tests {
     use crate::operations::{founded::Founded, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_version_in_force_is_saved_though_it_was_put_in_force_before_this_start() {
+    async fn snapshot_is_saved_for_version_activated_before_start() {
         let founded = Founded::start(UrlSettings::default()).await;
         let server = founded.server.clone();
         assert_eq!(server.ledger.status().snapshot_index, None);

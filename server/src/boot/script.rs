@@ -7,23 +7,24 @@ use muster_common::boot::ipxe;
 
 use crate::config::BootProfile;
 
-/// Longest of each, bytes: a DHCP option holds 255, a file name of iPXE some thousand.
+/// Maximum length of each query parameter, in bytes. A DHCP option holds 255 bytes, and an iPXE
+/// file name a few thousand.
 const BYTES_MAX: usize = 1024;
 
-/// The query of `/boot/ipxe`: the operator's own kernel, image and further kernel arguments.
+/// Query parameters of `/boot/ipxe`: a custom kernel, initrds and extra kernel arguments.
 #[derive(Debug, Default)]
 pub(super) struct ScriptQuery {
     /// URL of the kernel.
     pub(super) kernel: String,
-    /// URLs of the image, one initramfs or several, parted by spaces.
+    /// Space-separated URLs of one or more initramfs images.
     pub(super) initrd: String,
-    /// Further kernel arguments.
+    /// Extra kernel arguments.
     pub(super) args: String,
-    /// Everything else.
+    /// All other parameters.
     pub(super) others: BTreeMap<String, String>,
 }
 
-/// A name may come several times. Images and arguments add up; of kernels the last counts.
+/// Parameters may repeat. `initrd` and `args` values accumulate; the last `kernel` wins.
 impl FromIterator<(String, String)> for ScriptQuery {
     fn from_iter<I: IntoIterator<Item = (String, String)>>(pairs: I) -> Self {
         let mut query = Self::default();
@@ -39,34 +40,37 @@ impl FromIterator<(String, String)> for ScriptQuery {
     }
 }
 
-/// What chain scripts of other tools tell about a machine. It changes nothing here.
+/// Query parameters that other tools' chain scripts send to describe a machine. They are accepted
+/// and ignored.
 const OF_MACHINES: [&str; 10] =
     ["arch", "asset", "buildarch", "domain", "hostname", "ip", "mac", "platform", "serial", "uuid"];
 
-/// A script that shows why nothing is booted, and fails. iPXE does not show the text of an error.
+/// Renders a script that prints the error `why` and fails. iPXE does not display the body of an
+/// HTTP error.
 pub(super) fn showing(why: &str) -> String {
     let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || " .,:/[]=?_-".contains(*letter);
     let why: String = why.replace('&', " and ").chars().filter(is_plain).collect();
     format!("#!ipxe\necho Muster: {why}\nsleep 30\nexit 1\n")
 }
 
-/// What the fleet puts into a script.
+/// The fleet-specific values in an iPXE script.
 pub(super) struct Script {
     /// `https://HOST:PORT` of all servers.
     pub(super) enrolment: Vec<String>,
     /// `http://HOST:PORT` of all voters.
     pub(super) boot: Vec<String>,
-    /// Of the fleet root.
+    /// Pin of the fleet's root CA.
     pub(super) pin: String,
 }
 
 impl Script {
-    /// A script that boots the operator's kernel and image with the agent beside them. A
-    /// query that names a kernel or an image takes the place of `profile`. One that has only
-    /// arguments adds them to it.
+    /// Renders a script that boots the configured kernel and initrds together with the agent. A
+    /// query with a kernel or initrd replaces `profile`. A query with only arguments appends them
+    /// to the profile's.
     ///
     /// # Errors
-    /// What is wrong with the question, in a sentence.
+    /// Returns a message for the user if the query is invalid, or if the kernel or initrd is
+    /// missing.
     pub(super) fn answer(&self, profile: &BootProfile, asked: &ScriptQuery) -> Result<String, String> {
         if asked.others.keys().any(|name| !OF_MACHINES.contains(&name.as_str())) {
             return Err("the URL may name kernel, initrd and args. Inside of them, write & as %26".to_owned());
@@ -74,7 +78,7 @@ impl Script {
         check("kernel", &asked.kernel, is_of_url)?;
         check("initrd", &asked.initrd, |byte| byte == b' ' || is_of_url(byte))?;
         check("args", &asked.args, |byte| byte == b' ' || is_of_argument(byte))?;
-        // iPXE would take a word such as `;` or `--timeout` for its own.
+        // iPXE would interpret a word such as `;` or `--timeout` as its own syntax.
         if asked.initrd.split_whitespace().any(|url| !url.contains("://") || url.starts_with('-')) {
             return Err("each initrd must be a URL, such as http://files.example.org/NAME".to_owned());
         }
@@ -91,20 +95,20 @@ impl Script {
         let servers: Vec<&str> = self.enrolment.iter().map(|url| url.trim_start_matches("https://")).collect();
         let own = format!("muster.server={} muster.ca={}", servers.join(","), self.pin);
         let words = [args, &asked.args, &own].into_iter().flat_map(str::split_whitespace);
-        // Guides name the image so. Here it has another name, and UEFI stops at a file that is not
-        // there.
+        // Guides often pass `initrd=NAME`. This script renames the image, and UEFI boot fails on a
+        // missing file.
         let words: Vec<&str> = words.filter(|word| !word.starts_with("initrd=")).collect();
         Ok(format!("#!ipxe\n{}\n", ipxe(kernel, initrd, &words.join(" "), &self.boot)))
     }
 }
 
-/// Whether the byte is allowed in a URL. Excludes what iPXE interprets: spaces, `${…}`, `||`,
-/// quotes, `#`.
+/// Checks whether `byte` is allowed in a URL. Excludes iPXE syntax: spaces, `${…}`, `||`, quotes
+/// and `#`.
 fn is_of_url(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%&".contains(&byte)
 }
 
-/// Whether the byte is allowed in a kernel argument.
+/// Checks whether `byte` is allowed in a kernel argument.
 fn is_of_argument(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%".contains(&byte)
 }

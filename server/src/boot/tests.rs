@@ -1,4 +1,4 @@
-//! What a machine gets that boots, and what somebody gets who asks for more.
+//! Tests for the network boot endpoints, including invalid and malicious requests.
 
 use axum::body::Body;
 use http_body_util::BodyExt as _;
@@ -25,7 +25,7 @@ fn mk_places() -> UrlSettings {
     UrlSettings { own, boot: BootPlace { port: 9080, ..BootPlace::default() }, ..UrlSettings::default() }
 }
 
-/// The folder of a package with one agent and one archive.
+/// Creates a package directory with one agent binary and one archive.
 fn mk_package() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     let digest = hex::encode(Sha256::digest(AGENT));
@@ -38,7 +38,7 @@ fn mk_package() -> tempfile::TempDir {
 }
 
 #[tokio::test]
-async fn a_machine_gets_its_script_and_its_agent_by_the_name_that_its_firmware_has_for_it() {
+async fn boot_endpoints_serve_script_and_agent_by_arch_alias() {
     let (fleet, package, kept) = (Founded::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
     assert_eq!(get(&pages, "/boot/ipxe").await.0, 503);
@@ -69,7 +69,7 @@ async fn a_machine_gets_its_script_and_its_agent_by_the_name_that_its_firmware_h
 }
 
 #[tokio::test]
-async fn nothing_but_the_files_of_a_release_is_handed_out() {
+async fn only_release_files_are_served() {
     let (fleet, package, kept) = (Founded::start(mk_places()).await, mk_package(), tempfile::tempdir().unwrap());
     let pages = BootPages::default();
     std::fs::write(kept.path().join("secret"), "a secret").unwrap();
@@ -89,7 +89,7 @@ async fn nothing_but_the_files_of_a_release_is_handed_out() {
 }
 
 #[test]
-fn what_ipxe_would_not_take_literally_never_reaches_a_script() {
+fn ipxe_metacharacters_in_query_are_rejected() {
     let script = || Script {
         enrolment: vec!["https://a:9443".into()],
         boot: vec!["http://a:9080".into()],
@@ -144,14 +144,14 @@ mod field {
     }
 
     #[test]
-    fn the_guide_gives_bios_and_uefi_each_their_own_ipxe() {
+    fn boot_guide_lists_ipxe_binaries_for_bios_and_uefi() {
         let guide = include_str!("../../../docs/boot.md");
         let for_roms: Vec<&str> = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:!ipxe,")).collect();
         assert_eq!(for_roms, ["tag:bios,undionly.kpxe", "tag:!bios,ipxe.efi"]);
     }
 
     #[tokio::test]
-    async fn the_guide_says_how_long_the_url_may_be_and_what_to_boot_stands_in_the_servers_settings() {
+    async fn ipxe_script_combines_boot_profile_and_query() {
         let guide = include_str!("../../../docs/boot.md");
         assert!(guide.contains("127 characters") && guide.contains("255"));
         let mut for_dhcp = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:ipxe,"));
@@ -182,7 +182,7 @@ mod field {
             let answer = get(&pages, &format!("/boot/ipxe{path}")).await;
             assert!(answer.0 == status && answer.1.contains(words), "{path}: {answer:?}");
         }
-        // iPXE shows only a number for an error, so it gets the reason as a script.
+        // iPXE shows only a code for HTTP errors, so the message is sent as a script.
         let request = Request::builder().uri("/boot/ipxe?args=$").header(header::USER_AGENT, "iPXE/1.21.1");
         let answer = pages.router().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
         assert_eq!(answer.status(), 200);
@@ -192,7 +192,7 @@ mod field {
     }
 
     #[test]
-    fn settings_with_which_no_machine_would_boot_are_refused_at_the_start() {
+    fn invalid_boot_settings_are_rejected_at_startup() {
         let config = parse(SETTINGS).unwrap();
         assert_eq!(parse(&config.print()), Ok(config));
         let long = format!("args = '{}'", "a".repeat(2000));
@@ -212,7 +212,7 @@ mod field {
     }
 
     #[tokio::test]
-    async fn arm64_and_aarch64_lead_to_the_same_file_and_i386_to_that_of_x86_64() {
+    async fn architecture_aliases_resolve_to_same_file() {
         let (package, kept) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let lay = |name: &str| {
             std::fs::write(package.path().join(format!("{name}.cpio.gz")), name).unwrap();

@@ -1,5 +1,8 @@
-//! Pure planning: from state, time and who is attached to what should be proposed. Running a plan
-//! twice is harmless: every command checks again when it is applied.
+//! The planner, a pure function from the state, the time and agent connectivity to the actions to
+//! take.
+//!
+//! Executing a plan twice is harmless, because every command rechecks its preconditions when it is
+//! applied.
 
 mod certificates;
 mod init;
@@ -18,24 +21,25 @@ use muster_state::{
     record::{Job, Node, StreamEnd},
 };
 
-/// One thing to do.
+/// An action that the planner requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Planned {
     /// Propose a command.
     Propose(Box<Command>),
-    /// Mint a bootstrap token for a node. Minting needs randomness and the sealer, so it is not a
+    /// Create a bootstrap token for a node. This needs randomness and the sealer, so it cannot be a
     /// command.
     Mint {
-        /// The cluster.
+        /// The cluster that the node joins.
         cluster: ClusterId,
-        /// For whom.
+        /// The node that will use the token.
         node: NodeId,
     },
-    /// Ask a control plane for a snapshot of etcd. That needs a new key, so it is not a command either.
+    /// Request an etcd snapshot from a control-plane node. This needs a new key, so it cannot be a
+    /// command.
     Snapshot {
-        /// The cluster.
+        /// The cluster whose etcd to snapshot.
         cluster: ClusterId,
-        /// The control plane whose agent takes the snapshot.
+        /// The control-plane node whose agent takes the snapshot.
         node: NodeId,
     },
 }
@@ -45,28 +49,28 @@ impl Planned {
         Self::Propose(Box::new(command.into()))
     }
 
-    /// Fails a job in place of its agent, so that it is tried again. `attempt` counts for steps
-    /// only.
+    /// Reports a job as failed on behalf of its agent, so that it is retried. `attempt` applies
+    /// only to join and init steps.
     fn give_up(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
         let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
         Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })
     }
 }
 
-/// What the planner may look at.
+/// The planner's input.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
-    /// The replicated truth.
+    /// The replicated state.
     pub state: &'a State,
-    /// Milliseconds since the Unix epoch.
+    /// The current time, in milliseconds since the Unix epoch.
     pub now_ms: u64,
-    /// Whether a node has a stream to a server that lives.
+    /// Checks whether a node's agent is connected to a live server.
     pub is_attached: &'a dyn Fn(&Node) -> bool,
-    /// Whether to look for what time has ended too, which is a look at every token.
+    /// Whether to also run the periodic checks, such as expiry, which scans every token.
     pub sweeps: bool,
 }
 
-/// All that should be proposed now, in order.
+/// Returns all actions that are due, in order.
 pub fn plan(view: View<'_>) -> Vec<Planned> {
     let mut planned = Vec::new();
     if view.sweeps && Sweep::is_due(view.state, view.now_ms) {
@@ -86,8 +90,10 @@ pub fn plan(view: View<'_>) -> Vec<Planned> {
     planned
 }
 
-/// Ends the streams of servers that are `lost`. An agent that lives has gone to another server by
-/// then. Without this, a machine that died together with its server would count as attached.
+/// Plans to mark the agent streams of the `lost` servers as ended.
+///
+/// A live agent has moved to another server by then. Without this, a machine that failed together
+/// with its server would still count as connected.
 pub fn streams_of_lost(state: &State, lost: &BTreeSet<u64>) -> Vec<Planned> {
     let ended = state.nodes.values().filter_map(|node| {
         let stream = node.attached.filter(|at| lost.contains(&at.server))?;

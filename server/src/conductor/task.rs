@@ -1,4 +1,4 @@
-//! Runs the planner, on the leader only: after every change, and every second for timers.
+//! Runs the planner on the leader, after state changes and once per second for timers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,27 +18,27 @@ use crate::{
     operations::{OperationError, Server, mint_token, snapshots},
 };
 
-/// Time passes without changes too: retries and expiries are looked for this often.
+/// The interval between checks for due retries and expiries, which no state change triggers.
 const TICK: Duration = Duration::from_secs(1);
-/// A server that has not answered for this long may be gone, and its streams with it.
+/// The time without a response after which a server's agent streams no longer count as connected.
 const SILENCE_MAX_MS: u64 = 5_000;
-/// A server that has been silent for this much longer is lost, and so are its streams. Together it
-/// is the time in which an agent notices a silent server.
+/// The additional time after which an unresponsive server's streams are marked as ended. Together
+/// with `SILENCE_MAX_MS`, it is the time that an agent needs to detect an unresponsive server.
 const LOST_AFTER: Duration = Duration::from_secs(25);
-/// The least pause between two plans. Changes come in bursts (a thousand hellos), and one plan
-/// covers them.
+/// The minimum pause between plans. Changes come in bursts, such as 1,000 hellos, and one plan
+/// covers them all.
 const SETTLE: Duration = Duration::from_millis(5);
-/// Planning scans every node and blocks the state machine, for milliseconds with ten thousand
-/// nodes. So the pause after a plan is this many times as long as the planning took.
+/// The minimum pause after a plan, as a multiple of the planning time. Planning scans every node
+/// and blocks the state machine, for milliseconds with 10,000 nodes.
 const LOOKS_SHARE: u32 = 10;
-/// After a plan that found nothing to do, the pause doubles up to this, plus [`PAUSE_PER_NODE`].
-/// Most changes of a busy fleet need no plan.
+/// The base limit of the idle backoff. After an empty plan the pause doubles, up to this value plus
+/// [`PAUSE_PER_NODE`] for each node. Most changes in a busy fleet need no action.
 const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
-/// What each node adds to the longest pause: 0.2 s for ten thousand. Half of it is the pause after
-/// a plan that found work.
+/// The amount that each node adds to the maximum pause: 0.2 s for 10,000 nodes. After a non-empty
+/// plan, the pause is half of that total.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
-/// Plans and proposes, in each term in which this server leads.
+/// Runs the controller loop during each Raft term in which this server is the leader.
 pub async fn run(server: Server) {
     server.ledger.while_leading(|ledger| conduct_term(Server { ledger, ..server.clone() })).await;
 }
@@ -63,7 +63,7 @@ async fn conduct_term(server: Server) {
     }
 }
 
-/// What one plan cost and found.
+/// The cost and result of one planning pass.
 #[derive(Clone, Copy)]
 struct Planning {
     took: Duration,
@@ -71,19 +71,20 @@ struct Planning {
     found_work: bool,
 }
 
-/// The least time until the next plan.
+/// Returns the minimum pause before the next plan.
 fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
     let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
     let pause = if found_work { for_nodes / 2 } else { (2 * before).min(IDLE_PAUSE_MAX + for_nodes) };
     pause.max(SETTLE).max(took * LOOKS_SHARE)
 }
 
-/// Makes and carries out one plan. `silent` keeps since when this leader has missed each server.
+/// Computes and executes one plan. `silent` tracks when this leader first found each server
+/// unresponsive.
 async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live(&server.ledger);
     let (began, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
     let (planned, nodes) = server.ledger.read(|state| {
-        // Alone, so that nothing is planned with a wrong wall-clock time.
+        // Propose only this command, so that nothing is planned with a wrong wall-clock time.
         if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
             return (vec![Planned::Propose(Box::new(command.into()))], state.nodes.len());
         }
@@ -98,8 +99,8 @@ async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Insta
         (planned, state.nodes.len())
     });
     let planning = Planning { took: began.elapsed(), nodes, found_work: !planned.is_empty() };
-    // Proposed concurrently, so that the batcher puts them into one log entry. Each command makes
-    // its own checks. The tasks end with the term.
+    // Propose concurrently, so that the batcher puts the commands into one log entry. Each command
+    // checks its own preconditions. The tasks end with the term.
     let mut tasks = JoinSet::new();
     for planned in planned {
         let server = server.clone();
@@ -109,7 +110,8 @@ async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Insta
     planning
 }
 
-/// The servers whose attachments count: this one, and those that answer it.
+/// Returns the servers whose agent streams count as connected: this server and those that respond
+/// to it.
 fn live(ledger: &Ledger) -> BTreeSet<u64> {
     let status = ledger.status();
     let answers = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);
@@ -130,15 +132,15 @@ async fn carry_out(server: &Server, planned: Planned) {
     };
     match result {
         Ok(()) => {}
-        // The state had moved on; the next plan starts from there.
+        // The state has changed, and the next plan starts from the new state.
         Err(ProposeError::Refused(refusal)) => tracing::debug!(why = %refusal, "a planned step was refused"),
-        // Another server leads, and plans.
+        // Another server is now the leader and does the planning.
         Err(err) if err.is_fenced() => {}
         Err(err) => tracing::warn!(err = %err, "a planned step could not be proposed"),
     }
 }
 
-/// Logs an error that came before the proposal.
+/// Returns a proposal error to the caller, and logs and discards any other error.
 fn proposed(outcome: Result<(), OperationError>, failure: &'static str) -> Result<(), ProposeError> {
     match outcome {
         Ok(()) => Ok(()),
@@ -155,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plans_that_find_nothing_get_rarer_and_one_that_finds_work_ends_that() {
+    fn idle_planner_backs_off_and_resets_on_work() {
         let idle = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
         let pauses = std::iter::successors(Some(SETTLE), |pause| Some(next_pause(*pause, idle)));
         assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);

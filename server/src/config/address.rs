@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// Checks a bare DNS name or IP address, which goes into certificates and address lists.
+/// Validates a bare DNS name or IP address, for use in certificates and address lists.
 pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
     if let Ok(address) = host.parse::<IpAddr>() {
         let nowhere = "must be an address by which others reach this host, which this one is not";
@@ -12,7 +12,7 @@ pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
         .map_err(|_| "must be an IP address or a lower-case DNS name, without scheme and port")
 }
 
-/// `HOST:PORT`, IPv6 in brackets.
+/// Validates `HOST:PORT`, with an IPv6 address in brackets.
 pub(super) fn check_authority(text: &str) -> Result<(), &'static str> {
     const WRONG: &str = "must be HOST:PORT (IPv6 in brackets), without a scheme";
     if muster_cluster::names::is_host_and_port(text) { Ok(()) } else { Err(WRONG) }
@@ -22,8 +22,8 @@ pub(super) fn loopback(listen: IpAddr) -> IpAddr {
     if listen.is_ipv4() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { IpAddr::V6(std::net::Ipv6Addr::LOCALHOST) }
 }
 
-/// The address of the default route. Connecting a UDP socket sends nothing; it only makes the
-/// kernel choose one. The targets are from the ranges for documentation.
+/// Returns the source address of the default route. Connecting a UDP socket sends nothing, but
+/// makes the kernel choose a source address. The targets are in the documentation ranges.
 pub(super) fn outward_address(listen: IpAddr) -> Option<IpAddr> {
     let target = if listen.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
     let socket = std::net::UdpSocket::bind(SocketAddr::new(listen, 0)).ok()?;

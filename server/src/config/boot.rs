@@ -1,41 +1,44 @@
-//! What machines fetch that boot over the network, and what they boot.
+//! The `[boot]` section: files and iPXE profiles for network boot.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// The longest kernel command line is 2,048 bytes, and Muster's own arguments need some of them.
+/// The maximum length of `args`. The kernel command line is limited to 2,048 bytes, and Muster's
+/// own arguments need the rest.
 const ARGS_MAX: usize = 1536;
 
-/// The section `[boot]`.
+/// The `[boot]` section, which configures network boot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Boot {
-    /// The folder of this release's files, as its package brings them. It may be missing.
+    /// The directory with this release's boot files, as installed by its package. It may be
+    /// missing.
     pub files: PathBuf,
-    /// `HOST:PORT` of every voter's HTTP listener, as written into boot scripts; empty: the hosts
-    /// where machines enrol, with this server's port.
+    /// The `HOST:PORT` of every voter's HTTP listener, as written into boot scripts. Defaults to
+    /// the enrolment hosts with this server's HTTP port.
     pub urls: Vec<String>,
-    /// URL of the kernel that `/boot/ipxe` boots; empty: the request must name one.
+    /// The URL of the kernel that `/boot/ipxe` boots. If empty, the request must name one.
     pub kernel: String,
-    /// URL of its image, an initramfs.
+    /// The URL of the initramfs that `/boot/ipxe` boots.
     pub initrd: String,
-    /// Its further kernel arguments.
+    /// Additional kernel arguments for `/boot/ipxe`.
     pub args: String,
-    /// What `/boot/ipxe/NAME` boots, by name.
+    /// The profiles that `/boot/ipxe/NAME` boots, by name.
     pub profiles: BTreeMap<String, BootProfile>,
 }
 
-/// What a machine boots. iPXE expands its variables in these texts, such as `${buildarch}`.
+/// A kernel, initramfs and arguments to boot. iPXE expands variables such as `${buildarch}` in
+/// these values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct BootProfile {
-    /// URL of the kernel.
+    /// The URL of the kernel.
     pub kernel: String,
-    /// URL of the image, an initramfs.
+    /// The URL of the initramfs.
     pub initrd: String,
-    /// Further kernel arguments.
+    /// Additional kernel arguments.
     pub args: String,
 }
 
@@ -48,14 +51,15 @@ impl Default for Boot {
 }
 
 impl Boot {
-    /// The profile of that name. Without a name, the section's own keys, which may be empty.
+    /// Returns the named profile. Without a name, returns the section's top-level settings, which
+    /// may be empty.
     #[must_use]
     pub fn profile(&self, name: Option<&str>) -> Option<BootProfile> {
         let own = || BootProfile { kernel: self.kernel.clone(), initrd: self.initrd.clone(), args: self.args.clone() };
         name.map_or_else(|| Some(own()), |name| self.profiles.get(name).cloned())
     }
 
-    /// The key that is wrong, and why.
+    /// Validates the section. An error contains the key and the reason.
     pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
         let own = self.profile(None).unwrap_or_default();
         if own.kernel.is_empty() && own.initrd.is_empty() { own.check_args() } else { own.check() }?;

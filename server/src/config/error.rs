@@ -1,60 +1,60 @@
-//! Errors in the settings, with messages that say how to fix them.
+//! Configuration errors, with messages that suggest a fix.
 
 use std::path::PathBuf;
 
-/// Why settings were refused.
+/// An error in the server configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("{}: cannot be read", file.display())]
     Unreadable {
-        /// The file.
+        /// The path of the file.
         file: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file is no TOML, or a value is of the wrong type.
+    /// The file is not valid TOML, or a value has the wrong type.
     #[error("{}:{line}: {message}", file.display())]
     Syntax {
-        /// The file.
+        /// The path of the file.
         file: PathBuf,
-        /// Counted from 1.
+        /// The 1-based line number.
         line: usize,
-        /// What the parser says.
+        /// The parser's error message.
         message: String,
     },
-    /// A key that nothing knows.
+    /// The file contains an unknown key.
     #[error("{}:{line}: unknown key {key}{}", file.display(), nearest.as_ref().map_or_else(
         || String::from("; `muster serve --print-config` shows all that exist"),
         |nearest| format!("; did you mean {nearest}?")))]
     UnknownKey {
-        /// The file.
+        /// The path of the file.
         file: PathBuf,
-        /// Counted from 1.
+        /// The 1-based line number.
         line: usize,
         /// The key with its section.
         key: String,
-        /// The known key that is nearest, with its section.
+        /// The most similar known key, with its section.
         nearest: Option<String>,
     },
-    /// A value of the right type that makes no sense.
+    /// A value has the right type but is invalid.
     #[error("{}:{line}: {key}: {why}", file.display())]
     Invalid {
-        /// The file.
+        /// The path of the file.
         file: PathBuf,
-        /// Counted from 1.
+        /// The 1-based line number.
         line: usize,
         /// The key with its section.
         key: String,
-        /// What is wrong with the value, as a sentence.
+        /// The reason why the value is invalid.
         why: String,
     },
-    /// A variable whose value does not fit.
+    /// An environment variable or flag has an invalid value.
     #[error("{name}: {why}")]
     Variable {
-        /// Its name.
+        /// The name of the variable or flag.
         name: &'static str,
-        /// What is wrong with the value, as a sentence.
+        /// The reason why the value is invalid.
         why: String,
     },
 }

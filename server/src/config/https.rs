@@ -1,4 +1,4 @@
-//! What is served over HTTPS, to programs that know nothing of the fleet's own authorities.
+//! Settings for the HTTPS listeners, whose clients do not trust the fleet's CAs by default.
 
 use std::path::PathBuf;
 
@@ -6,18 +6,18 @@ use serde::{Deserialize, Serialize};
 
 use super::{Server, authority, check_authority};
 
-/// Where something is served over HTTPS, and with which certificate. Off without a port.
+/// The address and certificate of an HTTPS listener. The listener is disabled unless `port` is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Https {
-    /// Where it is served; 0 lets the kernel choose, which only tests want.
+    /// The port to listen on. 0 lets the kernel choose, which is useful only in tests.
     pub port: Option<u16>,
-    /// `HOST:PORT` by which others reach it, of a load balancer for instance; without it, this
-    /// server's own.
+    /// The external `HOST:PORT`, for example of a load balancer. Defaults to this server's
+    /// advertised host and `port`.
     pub url: Option<String>,
-    /// A certificate that others trust, in PEM, the leaf first.
+    /// The path of a PEM certificate chain that clients trust, leaf first.
     pub certificate: Option<PathBuf>,
-    /// Its private key, in PEM.
+    /// The path of the certificate's PEM private key.
     pub key: Option<PathBuf>,
 }
 
@@ -39,14 +39,14 @@ impl Https {
         }
     }
 
-    /// `HOST:PORT` as others are told; nothing where it is off.
+    /// Returns the advertised `HOST:PORT`, or `None` if the listener is disabled.
     #[must_use]
     pub fn authority(&self, server: &Server) -> Option<String> {
         let port = self.port?;
         Some(self.url.clone().unwrap_or_else(|| authority(&server.advertised_host(), port)))
     }
 
-    /// Like `check`, for a section that requires its own certificate.
+    /// Validates the section like `check`, and also requires a certificate.
     pub(super) fn check_with_certificate(&self) -> Result<(), (&'static str, String)> {
         self.check()?;
         match (self.port, &self.certificate) {
@@ -57,7 +57,7 @@ impl Https {
         }
     }
 
-    /// Certificate and key, where the operator gives them.
+    /// Returns the paths of the certificate and key, if both are configured.
     #[must_use]
     pub fn files(&self) -> Option<(PathBuf, PathBuf)> {
         Some((self.certificate.clone()?, self.key.clone()?))

@@ -1,4 +1,4 @@
-//! Which keys exist, and on which line each stands in a file: the basis of useful errors.
+//! The known configuration keys and their line numbers in a file, for error messages.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,7 +8,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::ConfigError;
 
-/// Every section with its keys. A test compares this with the types.
+/// Every section with its keys. A test checks that this matches the configuration types.
 pub(super) const KNOWN: [(&str, &[&str]); 8] = [
     (
         "server",
@@ -34,18 +34,18 @@ pub(super) const KNOWN: [(&str, &[&str]); 8] = [
     ("log", &["format", "level", "traces"]),
 ];
 
-/// On which line each key stands, counted from 1.
+/// The 1-based line number of each key in a file.
 #[derive(Debug, Default)]
 pub(super) struct Lines(BTreeMap<String, usize>);
 
 impl Lines {
-    /// The line of a key; 1 for one that the file does not have.
+    /// Returns the line of a key, or 1 if the file does not contain it.
     pub(super) fn line_of(&self, section: &str, key: &str) -> usize {
         self.0.get(&format!("{section}.{key}")).copied().unwrap_or(1)
     }
 }
 
-/// Refuses a key that nothing knows, and finds the line of each other one.
+/// Rejects unknown keys and returns the line numbers of the known ones.
 pub(super) fn check(file: &Path, text: &str) -> Result<Lines, ConfigError> {
     let table = DeTable::parse(text).map_err(|error| syntax(file, text, &error))?;
     let mut lines = Lines::default();
@@ -53,13 +53,14 @@ pub(super) fn check(file: &Path, text: &str) -> Result<Lines, ConfigError> {
     Ok(lines)
 }
 
-/// An error of the parser, on the line where it saw it.
+/// Converts a TOML parser error into a `ConfigError` with a line number.
 pub(super) fn syntax(file: &Path, text: &str, error: &toml::de::Error) -> ConfigError {
     let line = error.span().map_or(1, |span| line_at(text, span.start));
     ConfigError::Syntax { file: file.to_owned(), line, message: error.message().to_owned() }
 }
 
-/// Depth is bounded by [`KNOWN`]: only its sections are entered.
+/// Checks the keys of `table` recursively. It descends only into sections in [`KNOWN`], which
+/// bounds the depth.
 fn walk(file: &Path, text: &str, table: &DeTable<'_>, section: &str, lines: &mut Lines) -> Result<(), ConfigError> {
     for (key, value) in table {
         let path = joined(section, key.get_ref());

@@ -3,9 +3,11 @@
 use super::{Config, Ports};
 
 impl Config {
-    /// The port of each listener by its setting; `None` for one that is off.
+    /// Returns the setting name and port of each listener. The port is `None` if the listener is
+    /// disabled.
     pub fn listeners(&self) -> [(&'static str, Option<u16>); 7] {
-        // Without `..`, so that a new section or port does not compile until it is here.
+        // Destructure without `..`, so that adding a section or port without listing it here fails
+        // to compile.
         let Self { server, discovery, dashboard, boot: _, snapshots: _, seal: _, log: _, file: _ } = self;
         let Ports { enrolment, nodes, operators, peers, http } = server.ports;
         [
@@ -19,7 +21,7 @@ impl Config {
         ]
     }
 
-    /// Two listeners can't have one port.
+    /// Checks that no two listeners share a port.
     pub(super) fn check_ports(&self) -> Result<(), (&'static str, &'static str, String)> {
         let listeners = self.listeners();
         for (at, (setting, port)) in

@@ -172,7 +172,7 @@ fn optional_id(id: Option<NonZeroU64>) -> String {
     )
 }
 
-/// A key without a value is shown as a comment that says what holds instead.
+/// Renders an optional key. An unset key becomes a comment that shows the effective value.
 fn optional(key: &str, value: Option<&str>, instead: &str) -> String {
     match value {
         Some(value) => format!("{key} = {}", quoted(value)),

@@ -1,25 +1,25 @@
-//! A length of time as people write it: `500ms`, `10s`, `5m`.
+//! Human-readable durations such as `500ms`, `10s` or `5m`.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Longest span a setting may name: a day, beyond which a typing error is likelier than a wish.
+/// The maximum duration of a setting. Anything longer than a day is probably a typo.
 const MAX: Duration = Duration::from_secs(24 * 3600);
 
-/// A length of time in a settings file, at most a day.
+/// A duration in the configuration file, at most 1 day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Span(Duration);
 
 impl Span {
-    /// So many seconds, at most a day.
+    /// Creates a duration of `seconds`, capped at 1 day.
     pub fn seconds(seconds: u64) -> Self {
         Self(Duration::from_secs(seconds).min(MAX))
     }
 
-    /// Converts it for timers and time-outs.
+    /// Returns the value as a `Duration`.
     pub const fn duration(self) -> Duration {
         self.0
     }
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_are_read_as_they_are_printed() {
+    fn span_round_trips_and_rejects_invalid_input() {
         for (text, ms) in [("0s", 0), ("500ms", 500), ("10s", 10_000), ("5m", 300_000), ("24h", 86_400_000)] {
             let span = Span::try_from(text.to_owned()).unwrap();
             assert_eq!(span.duration(), Duration::from_millis(ms), "{text}");

@@ -34,12 +34,12 @@ fn mk_full() -> Config {
 }
 
 #[test]
-fn an_empty_file_gives_the_defaults() {
+fn empty_file_yields_defaults() {
     assert_eq!(parse(""), Ok(Config::default()));
 }
 
 #[test]
-fn what_is_printed_is_read_back_as_the_same() {
+fn printed_config_round_trips() {
     for config in [Config::default(), mk_full()] {
         let printed = config.print();
         assert_eq!(parse(&printed), Ok(config), "{printed}");
@@ -47,7 +47,7 @@ fn what_is_printed_is_read_back_as_the_same() {
 }
 
 #[test]
-fn the_printed_settings_name_every_key_there_is() {
+fn printed_config_includes_every_key() {
     let printed = Config::default().print();
     for (section, keys) in keys::KNOWN {
         assert!(printed.contains(&format!("[{section}]")), "{section}");
@@ -58,7 +58,7 @@ fn the_printed_settings_name_every_key_there_is() {
 }
 
 #[test]
-fn the_known_keys_are_those_of_the_types() {
+fn known_keys_match_config_types() {
     let toml::Value::Table(sections) = toml::Value::try_from(mk_full()).unwrap() else { panic!("a table") };
     let mut of_types = BTreeSet::new();
     for (section, value) in sections {
@@ -75,7 +75,7 @@ fn the_known_keys_are_those_of_the_types() {
 }
 
 #[test]
-fn an_unknown_key_is_refused_with_file_line_and_the_key_that_was_meant() {
+fn unknown_key_error_has_location_and_suggestion() {
     assert_eq!(
         parse("[server]\nid = 2\ndatadir = \"/x\"\n").unwrap_err(),
         "server.toml:3: unknown key server.datadir; did you mean server.data_dir?"
@@ -96,7 +96,7 @@ fn an_unknown_key_is_refused_with_file_line_and_the_key_that_was_meant() {
 }
 
 #[test]
-fn two_listeners_with_one_port_are_refused() {
+fn duplicate_port_is_rejected() {
     assert_eq!(
         parse("[server.ports]\noperators = 9443\n").unwrap_err(),
         "server.toml:2: server.ports.operators: 9443 is the port of enrolment already"
@@ -108,7 +108,7 @@ fn two_listeners_with_one_port_are_refused() {
 }
 
 #[test]
-fn a_value_of_the_wrong_type_is_refused_on_its_line() {
+fn wrong_type_error_has_line_number() {
     let error = parse("[server]\nid = 1\n\nlisten = \"everywhere\"\n").unwrap_err();
     assert!(error.starts_with("server.toml:4: "), "{error}");
     let error = parse("[server]\nid = 0\n").unwrap_err();
@@ -118,7 +118,7 @@ fn a_value_of_the_wrong_type_is_refused_on_its_line() {
 }
 
 #[test]
-fn hosts_and_lists_are_checked_before_anything_is_made_from_them() {
+fn invalid_hosts_and_urls_are_rejected() {
     let error = parse("[server]\nadvertise = \"https://boot.prod\"\n").unwrap_err();
     assert!(error.starts_with("server.toml:2: server.advertise: must be"), "{error}");
     for url in ["boot.prod", "https://boot.prod:9443", "boot.prod:0", "boot.prod:x", "::1:9443", "-a:1", ""] {
@@ -128,7 +128,7 @@ fn hosts_and_lists_are_checked_before_anything_is_made_from_them() {
 }
 
 #[test]
-fn discovery_over_https_is_off_unless_it_has_a_port_and_a_certificate_needs_its_key() {
+fn discovery_requires_port_and_complete_key_pair() {
     let server = Server { advertise: Some("boot.prod".to_owned()), ..Server::default() };
     let authority = |text: &str| parse(text).unwrap().discovery.authority(&server);
     assert_eq!(authority(""), None);
@@ -147,7 +147,7 @@ fn discovery_over_https_is_off_unless_it_has_a_port_and_a_certificate_needs_its_
 }
 
 #[test]
-fn pages_for_browsers_take_a_certificate_that_browsers_trust() {
+fn dashboard_requires_web_certificate() {
     let files = "certificate = \"/c\"\nkey = \"/k\"";
     let config = parse(&format!("[dashboard]\nport = 9448\n{files}\n")).unwrap();
     assert!(config.dashboard.port == Some(9448) && config.dashboard.files().is_some());
@@ -162,13 +162,13 @@ fn pages_for_browsers_take_a_certificate_that_browsers_trust() {
 }
 
 #[test]
-fn a_missing_file_that_was_named_is_an_error() {
+fn missing_explicit_config_file_is_error() {
     let error = Config::read(Path::new("/nonexistent/server.toml")).unwrap_err();
     assert_eq!(error.to_string(), "/nonexistent/server.toml: cannot be read");
 }
 
 #[test]
-fn variables_override_the_file_and_empty_ones_do_not() {
+fn non_empty_environment_variables_override_file() {
     let given = |name: &str| match name {
         "MUSTER_DATA_DIR" => Some("/data".to_owned()),
         "MUSTER_LISTEN" => Some("127.0.0.1".to_owned()),
@@ -184,14 +184,14 @@ fn variables_override_the_file_and_empty_ones_do_not() {
 }
 
 #[test]
-fn a_variable_that_does_not_fit_is_refused_by_name() {
+fn invalid_environment_variable_error_names_variable() {
     let error =
         Config::default().overridden_by(|name| (name == "MUSTER_LISTEN").then(|| "localhost".to_owned())).unwrap_err();
     assert_eq!(error.to_string(), "MUSTER_LISTEN: \"localhost\" is no IP address");
 }
 
 #[test]
-fn the_seal_key_lies_beside_the_data_directory_and_never_in_it() {
+fn default_seal_path_is_outside_data_directory() {
     let mut config = Config::default();
     assert_eq!(config.seal_path(), Path::new("/var/lib/muster-seal/key"));
     assert!(!config.seal_path().starts_with(&config.server.data_dir));
@@ -206,7 +206,7 @@ fn the_seal_key_lies_beside_the_data_directory_and_never_in_it() {
 }
 
 #[test]
-fn a_seal_key_in_the_data_directory_is_refused() {
+fn seal_key_in_data_directory_is_rejected() {
     let error = parse("[server]\ndata_dir = \"/d\"\n[seal]\npath = \"/d/key\"\n").unwrap_err();
     assert!(error.starts_with("server.toml:4: seal.path: the seal key must not be in the data directory"), "{error}");
     let config = parse("[seal]\npath = \"/d/key\"\n").unwrap();
@@ -215,7 +215,7 @@ fn a_seal_key_in_the_data_directory_is_refused() {
 }
 
 #[test]
-fn a_server_without_lists_tells_its_own_address() {
+fn urls_default_to_advertised_address() {
     let mut server = Server { listen: "10.0.0.5".parse().unwrap(), ..Server::default() };
     assert_eq!(server.urls().enrolment, ["https://10.0.0.5:9443"]);
     server.advertise = Some("boot.prod".to_owned());
@@ -227,7 +227,7 @@ fn a_server_without_lists_tells_its_own_address() {
 }
 
 #[test]
-fn a_server_that_listens_everywhere_still_names_one_address() {
+fn wildcard_listen_address_advertises_concrete_address() {
     let host = Server::default().advertised_host();
     assert!(!host.parse::<IpAddr>().unwrap().is_unspecified(), "{host}");
 }

@@ -1,10 +1,10 @@
-//! How a token is shown. The files are fetched in `kubernetes/tests/discovering.rs`, with a cluster
-//! behind.
+//! Tests for token parsing. `kubernetes/tests/discovering.rs` tests fetching discovery files, which
+//! needs a cluster.
 
 use super::token;
 
 #[test]
-fn a_token_is_shown_as_user_and_password() {
+fn token_is_parsed_from_basic_auth() {
     use base64::{Engine as _, engine::general_purpose::STANDARD};
     let shown = |scheme: &str, pair: &str| token(format!("{scheme} {}", STANDARD.encode(pair)).as_bytes());
     for scheme in ["Basic", "basic", "BASIC"] {

@@ -1,5 +1,5 @@
-//! The audit log on this server's disk: all of it. As with events, a value holds some records that
-//! follow each other, under the sequence of the last one.
+//! The complete audit log on this server's disk. As with events, each value holds consecutive
+//! records and is keyed by the sequence number of the last one.
 
 use std::io;
 
@@ -9,28 +9,29 @@ use muster_storage::process::blocking;
 use super::{Files, History, TOGETHER, key, records, value};
 
 impl History {
-    /// The last record here.
+    /// Returns the last audit record on this server's disk.
     ///
     /// # Errors
-    /// If the disk cannot be read.
+    /// Returns an error if the database cannot be opened or read.
     pub async fn last_audit_record(&self) -> io::Result<Option<AuditRecord>> {
         let history = self.clone();
         blocking(move || history.read_last()).await
     }
 
-    /// The records after that one, oldest first, at most `limit`.
+    /// Returns up to `limit` audit records after sequence number `after`, oldest first.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns an error if the database cannot be opened or read.
     pub async fn audit_records_after(&self, after: u64, limit: usize) -> io::Result<Vec<AuditRecord>> {
         let history = self.clone();
         blocking(move || history.audit_records(after, limit)).await
     }
 
-    /// Writes records down. They are on the disk on return.
+    /// Appends `records` to the audit log and syncs them to disk before returning.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns an error if the database cannot be opened or written, for example because the disk
+    /// is full.
     pub async fn add_audit_records(&self, records: Vec<AuditRecord>) -> io::Result<()> {
         let history = self.clone();
         blocking(move || history.keep_audit_records(&records)).await
@@ -41,19 +42,20 @@ impl History {
         Ok(last.and_then(|(_, last)| value::parse(&last).pop()))
     }
 
-    /// As [`History::audit_records_after`], but blocking.
+    /// Reads audit records like [`History::audit_records_after`], but blocks the calling thread.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns an error if the database cannot be opened or read.
     pub fn audit_records(&self, after: u64, limit: usize) -> io::Result<Vec<AuditRecord>> {
         let read = |files: &Files| records(&files.audit, |record: &AuditRecord| record.sequence, after, limit);
         Ok(self.with(read)?)
     }
 
-    /// As [`History::add_audit_records`], but blocking.
+    /// Appends audit records like [`History::add_audit_records`], but blocks the calling thread.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns an error if the database cannot be opened or written, for example because the disk
+    /// is full.
     pub fn keep_audit_records(&self, records: &[AuditRecord]) -> io::Result<()> {
         let written = self.with(|files @ Files { audit, .. }| {
             for together in records.chunks(TOGETHER) {
@@ -65,10 +67,10 @@ impl History {
         written.map_err(io::Error::from)
     }
 
-    /// Forgets all records: they are of another log.
+    /// Deletes the local audit log after it has diverged from the replicated state.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns any I/O error from the database.
     pub fn forget_audit_records(&self) -> io::Result<()> {
         self.with(|files| files.audit.clear()).map_err(io::Error::from)
     }

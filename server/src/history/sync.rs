@@ -6,13 +6,14 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-/// Syncs the files of one sled database.
+/// Syncs the files of one sled database to disk.
 #[derive(Debug)]
 pub(super) struct Syncer {
     directory: PathBuf,
-    /// Opened before any write, so that it reports every writeback error.
+    /// sled's main file. Opened before any write, so that `fsync` on it reports every writeback
+    /// error.
     db: File,
-    /// All other files that are durable. sled never changes them after it has written them.
+    /// The other files that have already been synced. sled never modifies them after writing them.
     synced: BTreeSet<PathBuf>,
 }
 

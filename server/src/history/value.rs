@@ -1,10 +1,10 @@
-//! The bytes of one value of the history: some records that follow each other.
+//! Encoding of one history value, which holds a batch of consecutive records.
 //!
 //! ```text
 //! value = length:u32le block    an LZ4 block that holds a JSON list of `length` bytes
 //! ```
 //!
-//! sled writes a value again each time its page is split or merged, so small values cost much less.
+//! sled rewrites a value each time its page is split or merged, so compression saves a lot of I/O.
 
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -14,7 +14,8 @@ pub(super) fn render<T: Serialize>(records: &[T]) -> Vec<u8> {
     lz4_flex::compress_prepend_size(&serde_json::to_vec(records).unwrap_or_default())
 }
 
-/// The records of a value; none if it cannot be read. sled has checked it against its checksum.
+/// Decodes the records in `value`, or returns an empty list if it is malformed. sled has already
+/// verified its checksum.
 pub(super) fn parse<T: DeserializeOwned>(value: &[u8]) -> Vec<T> {
     serde_json::from_slice(&lz4_flex::decompress_size_prepended(value).unwrap_or_default()).unwrap_or_default()
 }
@@ -24,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_smaller_than_its_json_and_gives_its_records_back() {
+    fn value_is_compressed_and_round_trips() {
         let records: Vec<String> = (0..64).map(|number| format!("node worker-{number} is Ready")).collect();
         let value = render(&records);
         assert!(value.len() < serde_json::to_vec(&records).unwrap().len() / 2, "{} bytes", value.len());

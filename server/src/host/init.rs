@@ -26,17 +26,19 @@ const CREDENTIAL: &str = "/etc/muster/seal-key.cred";
 /// The exit status with which systemd reports that it could not load a credential.
 const EXIT_CREDENTIALS: &str = "243";
 const START_TIMEOUT: Duration = Duration::from_secs(120);
-/// Well below the unit's `RestartSec`, so that a failed start is seen before the next one.
+/// Interval between polls of the unit's state. Well below its `RestartSec`, so that a failed start
+/// is seen before the next attempt.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Runs a command line with the given standard input. Returns its standard output, or why it failed.
+/// A function that runs a command line with the given standard input, and returns its standard
+/// output or an error message.
 type Run<'a> = &'a dyn Fn(&[&str], &[u8]) -> Result<String, String>;
 
-/// Initialises and starts `muster.service`, and prints the next steps. Can be repeated.
+/// Initialises and starts `muster.service`, and prints the next steps. Idempotent.
 ///
 /// # Errors
-/// If the caller is not root, the unit is not installed, existing data has lost its seal key, or the
-/// service does not become ready.
+/// Fails if the caller is not root, the unit is not installed, the seal key of existing data is
+/// missing, or the service does not become ready.
 pub fn run(args: &InitServerArgs) -> Result<(), Failure> {
     if !rustix::process::geteuid().is_root() {
         return Err(Failure::new(Exit::NotAllowed, "only root can set up the service")
@@ -65,14 +67,15 @@ impl UnitState {
         self.0.lines().find_map(|line| line.strip_prefix(property)?.strip_prefix('=')).unwrap_or_default()
     }
 
-    /// The unit has `Type=notify`, so it is active only once the server serves.
+    /// Checks whether the server is ready. The unit has `Type=notify`, so it becomes active only
+    /// once the server is serving.
     fn is_ready(&self) -> bool {
         self.get("ActiveState") == "active"
     }
 }
 
 impl Service<'_> {
-    /// Returns the text to print.
+    /// Sets up the service, starts it unless `--no-start` is given, and returns the text to print.
     fn init(&self, args: &InitServerArgs) -> Result<String, Failure> {
         let unit = self.state()?;
         match unit.get("LoadState") {
@@ -128,7 +131,7 @@ impl Service<'_> {
         format!("Copy the seal key to a safe place off this host; {data_dir} cannot be decrypted without it:\n  {how}")
     }
 
-    /// Checks for anything in the data directory, except what a new file system has.
+    /// Checks whether the data directory contains anything other than `lost+found`.
     fn has_state(&self) -> Result<bool, Failure> {
         let data_dir = &self.config.server.data_dir;
         match fs::read_dir(data_dir) {
@@ -167,8 +170,8 @@ impl Service<'_> {
     }
 
     fn start(&self) -> Result<(), Failure> {
-        // A sealed server never gets a corrected credential, and an earlier failure must not be
-        // taken for the result of this start.
+        // Stop first: a running sealed server would never load a corrected credential, and an
+        // earlier failure must not be mistaken for the result of this start.
         self.systemctl(&["stop", UNIT])?;
         // Fails if systemd has unloaded the unit, which resets it too.
         let _ = self.systemctl(&["reset-failed", UNIT]);
@@ -189,7 +192,8 @@ impl Service<'_> {
         }
     }
 
-    /// Returns the exit code, the problem and the fix for a unit that is not worth waiting for.
+    /// Returns the exit code, problem and suggested fix if the unit has failed, is sealed or has
+    /// timed out.
     fn diagnose(&self, unit: &UnitState, timed_out: bool) -> Option<(Exit, String, String)> {
         let has_failed = unit.get("ActiveState") == "failed" || unit.get("SubState").starts_with("auto-restart");
         let key_fix = |otherwise: &str| {
@@ -221,7 +225,8 @@ impl Service<'_> {
         let log = log.unwrap_or_else(|why| why);
         let lines: Vec<&str> = log.lines().collect();
         let start = lines.iter().rposition(|line| line.starts_with("Starting ")).unwrap_or(0);
-        // The service's user writes these lines, and root's terminal shows them.
+        // Strip control characters: the unprivileged service writes these lines, and they are shown
+        // on root's terminal.
         let shown = lines[start..].iter().map(|line| format!("  {}", line.replace(char::is_control, " ")));
         shown.collect::<Vec<_>>().join("\n")
     }
@@ -259,7 +264,8 @@ fn run_command(words: &[&str], input: &[u8]) -> Result<String, String> {
     let mut command = Command::new(words[0]);
     command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().map_err(|error| failed(&error))?;
-    // The input fits a pipe's buffer. If the write fails, the child's own error says more.
+    // The input fits in a pipe buffer. If the write fails, prefer the child's own, more specific
+    // error.
     let written = child.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(input));
     let output = child.wait_with_output().map_err(|error| failed(&error))?;
     if !output.status.success() {

@@ -1,5 +1,5 @@
-//! A file beside the seal key that records which server this host is. It survives the loss of the
-//! data directory, so that such a host does not come back as an empty server under its old id.
+//! A marker file next to the seal key that records this host's server ID and fleet. It survives the
+//! loss of the data directory, so that the host does not rejoin with an empty log under its old ID.
 
 use std::{
     fmt, fs,
@@ -9,17 +9,17 @@ use std::{
 use super::Membership;
 use crate::config::Config;
 
-/// Name of the file beside the seal key.
+/// File name of the marker.
 const FILE: &str = "member";
-/// A longer file is not a marker.
+/// Maximum size of a valid marker file, in bytes.
 const BYTES_MAX: usize = 512;
 
-/// Which server of which fleet a host is.
+/// The server ID and fleet that a host belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Marker {
-    /// Its number.
+    /// The server's ID within the fleet.
     pub server: u64,
-    /// The fleet.
+    /// The fleet's ID.
     pub fleet: String,
 }
 
@@ -29,26 +29,26 @@ impl fmt::Display for Marker {
     }
 }
 
-/// Where the marker of this configuration lies: beside, not in, the data directory, whatever the
-/// kind of seal key.
+/// Returns the path of the marker file. It is next to the data directory, not inside it, regardless
+/// of the seal key settings.
 pub fn path(config: &Config) -> PathBuf {
     let with_default_seal = Config { seal: crate::config::Seal::default(), ..config.clone() };
     with_default_seal.seal_path().with_file_name(FILE)
 }
 
 impl Marker {
-    /// That of a member.
+    /// Creates the marker for `membership`.
     pub fn of(membership: &Membership) -> Self {
         Self { server: membership.server, fleet: membership.fleet.clone() }
     }
 
-    /// Whether it names this server of this fleet.
+    /// Checks whether the marker has the same server ID and fleet as `membership`.
     pub fn names(&self, membership: &Membership) -> bool {
         (self.server, &self.fleet) == (membership.server, &membership.fleet)
     }
 
-    /// Reads the marker. A missing or unreadable one gives `None`, which is safe: a marker is only
-    /// an extra check.
+    /// Reads the marker, or returns `None` if it is missing or unreadable. That is safe, because
+    /// the marker is only an additional check.
     pub fn read(path: &Path) -> Option<Self> {
         let bytes = fs::read(path).ok().filter(|bytes| bytes.len() <= BYTES_MAX)?;
         let text = std::str::from_utf8(&bytes).ok()?;
@@ -56,10 +56,10 @@ impl Marker {
         Some(Self { server: server.parse().ok()?, fleet: fleet.to_owned() })
     }
 
-    /// Writes the marker durably, in place of another.
+    /// Writes the marker durably, replacing any existing one.
     ///
     /// # Errors
-    /// If the disk refuses.
+    /// Returns an error if the directory or file cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), muster_storage::Error> {
         if Self::read(path).as_ref() == Some(self) {
             return Ok(());
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_marker_is_read_back_and_replaced_as_a_whole() {
+    fn marker_round_trips_and_can_be_replaced() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("data-seal/member");
         assert_eq!(Marker::read(&path), None);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_marker_says_nothing() {
+    fn malformed_marker_reads_as_none() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("member");
         for text in ["", "server", "server x of fleet f", "server 1 fleet f", &"server 1 of fleet f".repeat(100)] {
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn it_lies_beside_the_data_directory_wherever_the_seal_key_comes_from() {
+    fn marker_path_ignores_seal_key_location() {
         let mut config = Config::default();
         config.server.data_dir = PathBuf::from("/var/lib/muster");
         config.seal.path = Some(PathBuf::from("/run/credentials/key"));

@@ -1,4 +1,4 @@
-//! Where this server's seal key comes from, by configuration.
+//! Loads this server's seal key from the configured source.
 
 use std::path::{Path, PathBuf};
 
@@ -8,20 +8,20 @@ use muster_secrets::seal::{KeySource, KeySourceError, PassphraseSource, SealKey,
 
 use crate::config::{Config, SealKind};
 
-/// systemd's folder of credentials.
+/// Environment variable in which systemd passes the credentials directory.
 const CREDENTIALS: &str = "CREDENTIALS_DIRECTORY";
-/// Name of the credential with the key.
+/// Name of the systemd credential that holds the seal key.
 const KEY: &str = "seal-key";
-/// Name of the credential with a passphrase.
+/// Name of the systemd credential that holds a passphrase.
 const PASSPHRASE: &str = "seal-passphrase";
-/// Variable with a passphrase.
+/// Environment variable that holds a passphrase.
 const PASSPHRASE_VARIABLE: &str = "MUSTER_SEAL_PASSPHRASE";
 
-/// Loads the seal key. Only a `first` start may create a key file, and then calls `made`. Later
-/// starts need the original key.
+/// Loads the seal key. If the key file is missing and `first` is true (a first start), creates it
+/// and calls `made` with its path. Later starts need the original key.
 ///
 /// # Errors
-/// If there is none, others can read it, or it is no key.
+/// Returns an error if the key is missing, invalid or readable by other users.
 pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::Result<SealKey> {
     let credentials = || {
         let directory = variable(CREDENTIALS)
@@ -57,10 +57,11 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
     }
 }
 
-/// Refuses to work on the disk of a packaged server without the service's credential.
+/// Checks that a command on a packaged server's disk has access to the service's seal key
+/// credential.
 ///
 /// # Errors
-/// If the seal key is a systemd credential and this process was given none.
+/// Returns an error if the seal key is a systemd credential and this process has no credentials.
 pub fn require_credential(config: &Config) -> anyhow::Result<()> {
     anyhow::ensure!(
         !config.lacks_seal_credential(),
@@ -70,10 +71,10 @@ pub fn require_credential(config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The key from before, while it is being changed.
+/// Loads the previous seal key (`seal.previous`), which is configured during a seal key rotation.
 ///
 /// # Errors
-/// As [`find`], if the settings name one.
+/// Returns an error if a previous key is configured but cannot be loaded.
 pub fn before(config: &Config) -> anyhow::Result<Option<SealKey>> {
     let Some(path) = &config.seal.previous else { return Ok(None) };
     let source = match config.seal.kind {

@@ -18,7 +18,7 @@ fn mk_membership() -> Membership {
 }
 
 #[test]
-fn an_identity_survives_the_disk_and_opens_with_its_seal_key_alone() {
+fn identity_round_trips_and_requires_its_seal_key() {
     let home = tempfile::tempdir().unwrap();
     assert!(Identity::read(home.path()).unwrap().is_none());
     let (mut identity, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
@@ -32,7 +32,7 @@ fn an_identity_survives_the_disk_and_opens_with_its_seal_key_alone() {
 }
 
 #[test]
-fn the_file_is_its_owners_alone_and_holds_no_key_in_the_clear() {
+fn identity_file_is_private_and_has_no_plaintext_keys() {
     let home = tempfile::tempdir().unwrap();
     let (_, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Founder).unwrap();
     let path = home.path().join(FILE);
@@ -49,7 +49,7 @@ fn the_file_is_its_owners_alone_and_holds_no_key_in_the_clear() {
 }
 
 #[test]
-fn keys_of_another_server_put_into_the_file_are_refused() {
+fn wrapped_key_from_another_server_is_rejected() {
     let (home, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (mut identity, _) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
     let (stranger, _) = Identity::create(other.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
@@ -58,7 +58,7 @@ fn keys_of_another_server_put_into_the_file_are_refused() {
 }
 
 #[test]
-fn the_keys_move_under_another_seal_key() {
+fn keys_can_be_rewrapped_with_new_seal_key() {
     let home = tempfile::tempdir().unwrap();
     let (mut identity, private) = Identity::create(home.path(), mk_seal_key(1), MembershipStatus::Applicant).unwrap();
     let own = OwnKeys { seal: mk_seal_key(2), before: None, sealing: private.own.sealing };
@@ -69,7 +69,7 @@ fn the_keys_move_under_another_seal_key() {
 }
 
 #[test]
-fn a_damaged_file_is_refused_and_never_replaced() {
+fn damaged_identity_file_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     for text in ["", "{}", "not json", r#"{"format":9}"#] {
         fs::write(home.path().join(FILE), text).unwrap();
@@ -79,7 +79,7 @@ fn a_damaged_file_is_refused_and_never_replaced() {
 }
 
 #[test]
-fn the_stored_form_of_format_1_never_changes() {
+fn identity_format_1_matches_golden_json() {
     let stored = IdentityFile {
         format: 1,
         standing: MembershipStatus::Member(mk_membership()),

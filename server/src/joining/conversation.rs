@@ -1,4 +1,5 @@
-//! The conversation in which a server proves its keys to the fleet and waits for its certificate.
+//! Client side of the server join protocol: a server proves possession of its keys to the fleet and
+//! waits for its certificate.
 
 use std::{collections::BTreeMap, error::Error as StdError, sync::Arc, time::Duration};
 
@@ -27,66 +28,67 @@ use crate::{
     identity::{KnownServer, Membership, keys::IdentityKey},
 };
 
-/// Version of the conversation.
+/// Version of the join protocol.
 const PROTOCOL: u32 = 2;
 /// The error for a wrong port: other listeners require a client certificate, and close the
 /// connection after the handshake.
 const HUNG_UP: &str = "it ended the connection at once: is this the port for enrolment, 9443 unless it was changed?";
-/// A server that is up answers within milliseconds, one behind a bad line within seconds.
+/// Connect timeout. A healthy server responds within milliseconds, or within seconds on a poor
+/// network.
 const DIAL_WITHIN: Duration = Duration::from_secs(10);
-/// The keep-alive interval, so that a dead server is noticed while waiting for the operator.
+/// HTTP/2 keep-alive interval, which detects a dead server while waiting for approval.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(10);
 /// Capacity of the request queue. Only the hello and the proof are ever sent.
 const SAID: usize = 2;
 
-/// Who asks, and what it says of itself.
+/// The keys, addresses and token of a server that requests to join a fleet.
 pub struct Applicant<'a> {
-    /// Trusts the fleet that this pin names, and no other.
+    /// Pin of the fleet's root CA. No other fleet is trusted.
     pub pin: Pin,
-    /// Proves who it is.
+    /// Identity key that authenticates the joining server.
     pub key: &'a IdentityKey,
-    /// Data keys are sealed to it later.
+    /// Public key to which the fleet later seals the data keys.
     pub sealing: SealingPublicKey,
-    /// A token for servers; nothing if the server asked before.
+    /// Server join token, or `None` if the fleet already has this server's request.
     pub token: Option<Zeroizing<String>>,
-    /// `HOST:PORT` of its peer listener.
+    /// `HOST:PORT` of the joining server's peer listener.
     pub address: String,
-    /// Where machines and operators reach it.
+    /// URLs at which machines and users reach the joining server.
     pub urls: ServerUrls,
 }
 
-/// What a fleet says while an operator decides.
+/// The fleet's response while a join request awaits approval.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pending {
-    /// The number that the server was given.
+    /// Server ID assigned by the fleet.
     pub server: u64,
-    /// The fingerprint that the fleet saw.
+    /// Fingerprint of the key that the fleet received.
     pub fingerprint: String,
 }
 
-/// Why a conversation did not end with a certificate.
+/// An error that ended a join request without a certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// The fleet said no, for good or for now.
+    /// The fleet rejected the request, permanently or temporarily.
     #[error("{message}")]
     Refused {
         /// A machine-readable reason from a fixed set.
         reason: String,
-        /// The message for people.
+        /// Human-readable message.
         message: String,
-        /// Another server, or a later moment, may say yes.
+        /// Whether a retry may succeed, later or on another server.
         retryable: bool,
     },
-    /// The server at the other end is not of the pinned fleet.
+    /// The remote server does not belong to the pinned fleet.
     #[error("{server} is not trusted: {why}")]
     Untrusted {
         /// URL of the server that was called.
         server: String,
-        /// The verifier's words.
+        /// The certificate verification error.
         why: String,
     },
-    /// No conversation, or it broke.
+    /// The connection could not be established or was lost.
     #[error("{server}: {why}")]
     Unreachable {
         /// URL of the server that was called.
@@ -97,13 +99,13 @@ pub enum JoinError {
     /// The server violated the protocol.
     #[error("{0}")]
     Protocol(&'static str),
-    /// Something is wrong on this host.
+    /// A local error on the joining host.
     #[error(transparent)]
     Own(#[from] anyhow::Error),
 }
 
 impl JoinError {
-    /// Whether a retry may succeed.
+    /// Returns whether a retry may succeed.
     pub const fn is_retryable(&self) -> bool {
         match self {
             Self::Refused { retryable, .. } => *retryable,
@@ -114,10 +116,12 @@ impl JoinError {
 }
 
 impl Applicant<'_> {
-    /// Asks the server at `url` (`https://host:port`) and waits as long as it makes us wait.
+    /// Sends the join request to the server at `url` (`https://host:port`) and waits for a
+    /// certificate. Calls `pending` when the server reports that the request awaits approval.
     ///
     /// # Errors
-    /// [`JoinError`].
+    /// Returns a [`JoinError`] if the server is unreachable or untrusted, rejects the request, or
+    /// violates the protocol.
     pub async fn ask(&self, url: &Uri, pending: &mut (dyn FnMut(Pending) + Send)) -> Result<Membership, JoinError> {
         let unreachable = |why: String| JoinError::Unreachable { server: url.to_string(), why };
         let channel = self.connect(url).await?;
@@ -151,7 +155,7 @@ impl Applicant<'_> {
                     let asked = fleet.ok_or(JoinError::Protocol("a certificate came without a challenge"))?;
                     return self.accept(admitted, &asked);
                 }
-                // A message of a newer server, of which this one needs nothing.
+                // Ignore unknown messages from newer servers.
                 None => {}
             }
         }
@@ -214,7 +218,8 @@ impl Applicant<'_> {
     }
 
     async fn connect(&self, url: &Uri) -> Result<Channel, JoinError> {
-        // A learner cannot sign, and must not choose which servers this one learns of.
+        // Accept only voters: a learner cannot sign, and must not control which servers this one
+        // discovers.
         let verifier = ServerVerifier::new(Anchor::Pin(self.pin)).voters_only();
         let tls = client_config_with(verifier, None).map_err(|err| JoinError::Own(err.into()))?;
         let failed = |error: &(dyn StdError + 'static)| match VerifyError::find(error) {
@@ -225,7 +230,8 @@ impl Applicant<'_> {
             None => JoinError::Unreachable { server: url.to_string(), why: in_one_line(error) },
         };
         let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
-        // The name proves nothing: a server is known by its certificate's identity and the pin.
+        // The host name is not trusted: a server is authenticated by its certificate's identity and
+        // the pin.
         let name = ServerName::try_from(host.to_owned()).map_err(|err| failed(&err))?;
         let authority = muster_dial::authority(host, url.port_u16().unwrap_or_default());
         let dialled = muster_dial::tls(&authority, name, &TlsConnector::from(Arc::new(tls)), DIAL_WITHIN).await;

@@ -1,6 +1,6 @@
-//! Checks the data directory of a host that wants to join. It may be empty, hold an earlier
-//! request, or hold a server's data. A second machine that was installed and started like the first
-//! has founded its own fleet; the operator must be told that, and how to leave it.
+//! Checks the data directory of a joining host. It may be empty, contain an earlier join request,
+//! or contain a server's data. A second machine that was installed and started like the first has
+//! created its own fleet; the error explains this and how to leave that fleet.
 
 use std::{fs, path::Path};
 
@@ -20,13 +20,13 @@ use crate::{
     },
 };
 
-/// The id of a fleet's first server.
+/// ID of a fleet's first server.
 const FOUNDER: u64 = 1;
 
-/// Whether `muster serve` would go on here as a server that exists, whatever its fleet.
+/// Returns whether `muster serve` would start here as an existing server of any fleet.
 ///
 /// # Errors
-/// If its identity can't be read.
+/// Fails if the identity file cannot be read.
 pub(super) fn has_server(config: &Config) -> anyhow::Result<bool> {
     let data_dir = &config.server.data_dir;
     let Some(identity) = Identity::read(data_dir)? else { return Ok(false) };
@@ -36,11 +36,11 @@ pub(super) fn has_server(config: &Config) -> anyhow::Result<bool> {
     Ok(DataDirectory::was_used(data_dir) || identity.membership().is_some_and(joined))
 }
 
-/// Checks that a new server can be created here, or an earlier request continued. With `give_up`,
-/// deletes an unused fleet that this machine founded.
+/// Checks that a new server can be created here, or an earlier join request resumed. With
+/// `give_up`, deletes an unused fleet that this machine created.
 ///
 /// # Errors
-/// A [`Failure`] that says what is in the way, and what to do.
+/// Returns a [`Failure`] that names the conflict and how to resolve it.
 pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let data_dir = &config.server.data_dir;
     let identity = Identity::read(data_dir)?;
@@ -54,15 +54,15 @@ pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::
     let Some(membership) = identity.as_ref().and_then(Identity::membership) else { return Ok(()) };
     let marker = Marker::read(&marker::path(config));
     if marker.is_some_and(|marker| marker.names(membership)) {
-        // Its log is gone, and without that the identity is of no use.
+        // The Raft log is gone, and the identity is useless without it.
         return clear(data_dir);
     }
     let why = format!("{} is that of server {} already", data_dir.display(), membership.server);
     Err(Failure::new(Exit::Conflict, why).with_next(config.start_command()).into())
 }
 
-/// Handles a machine that is already a server: of the fleet to join, of one that it founded, or of
-/// another.
+/// Handles a machine that is already a server of the target fleet, of a fleet that it created, or
+/// of another fleet.
 async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);
@@ -97,7 +97,7 @@ fn delete(data_dir: &Path) -> String {
     format!("rm -r {}/*, and run this again", data_dir.display())
 }
 
-/// What a stopped server has in its log.
+/// Summary of the state in a stopped server's Raft log.
 struct LogSummary {
     id: u64,
     founded: String,
@@ -135,7 +135,8 @@ impl LogSummary {
         }
     }
 
-    /// Whether this server founded the fleet and nothing was ever added to it.
+    /// Returns whether this server created the fleet and the fleet has no clusters, machines or
+    /// other servers.
     fn is_unused(&self) -> bool {
         self.id == FOUNDER && (self.clusters, self.machines, self.other_servers) == (0, 0, 0)
     }
@@ -150,8 +151,8 @@ impl LogSummary {
     }
 }
 
-/// Empties the data directory. The marker beside the seal key stays until the new server starts, so
-/// that nothing founds a fleet here meanwhile.
+/// Empties the data directory. The marker next to the seal key stays until the new server starts,
+/// so that no fleet is created here in the meantime.
 fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(data_dir)?;
     let context = || format!("{} can't be emptied", data_dir.display());

@@ -3,7 +3,7 @@ mod served;
 use super::*;
 
 #[test]
-fn a_url_may_leave_scheme_and_port_out() {
+fn url_scheme_and_port_are_optional() {
     for (text, wanted) in [
         ("https://192.0.2.1:9443", "https://192.0.2.1:9443/"),
         ("boot.prod", "https://boot.prod:9443/"),
@@ -17,14 +17,14 @@ fn a_url_may_leave_scheme_and_port_out() {
 }
 
 #[test]
-fn whoever_approves_is_told_the_number_and_the_key_and_a_wrong_key_is_an_alarm() {
+fn pending_message_shows_approve_command_or_warns_of_key_mismatch() {
     let seen = Pending { server: 4, fingerprint: "sha256:aa".into() };
     assert!(words(&seen, "sha256:aa").contains("muster server approve 4 --fingerprint sha256:aa"));
     assert!(words(&seen, "sha256:bb").contains("do not approve it"));
 }
 
 #[test]
-fn a_server_whose_ports_change_with_each_start_can_not_join() {
+fn joining_server_requires_fixed_ports() {
     let mut config = Config::default();
     check_ports(&config).unwrap();
     assert_eq!(config.server.peer_address().rsplit_once(':').unwrap().1, "9446");
@@ -33,7 +33,7 @@ fn a_server_whose_ports_change_with_each_start_can_not_join() {
 }
 
 #[tokio::test]
-async fn a_request_that_was_interrupted_goes_on_with_the_same_keys() {
+async fn interrupted_join_resumes_with_same_keys() {
     let home = tempfile::tempdir().unwrap();
     let mut config = Config::default();
     config.server.data_dir = home.path().join("data");

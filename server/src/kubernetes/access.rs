@@ -19,46 +19,48 @@ use super::{
 };
 use crate::operations::{Server, link_identity};
 
-/// Credentials that are valid for one hour are replaced after two thirds of it.
+/// The age at which credentials are renewed: two thirds of their 1-hour lifetime.
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
-/// The delay between the starts of attempts on different API servers.
+/// The delay between starting connection attempts to different API servers.
 const STAGGER: Duration = Duration::from_millis(150);
-/// The most control planes that are tried.
+/// The maximum number of control planes to try.
 const CONTROL_PLANES_MAX: usize = 9;
-/// A name in every API server certificate (kubeadm `pkiutil.GetAPIServerAltNames`).
+/// A SAN that every API server certificate contains (kubeadm `pkiutil.GetAPIServerAltNames`).
 const API_SERVER_NAME: &str = "kubernetes.default.svc";
 
-/// Whom the API server takes Muster for.
+/// The identity with which Muster authenticates to an API server.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Identity {
-    /// The least-privilege identity of routine work.
+    /// The least-privilege identity used for routine work.
     Routine,
-    /// A cluster administrator for five minutes, for the purpose that is logged.
+    /// A cluster administrator identity that is valid for 5 minutes. The string is the purpose,
+    /// which is logged.
     Administrator(&'static str),
-    /// Nobody.
+    /// No credentials.
     Anonymous,
 }
 
-/// The means to create clients of one cluster with one identity.
+/// A factory for API clients of one cluster with one identity.
 #[derive(Clone)]
 pub(super) enum Access {
     Real(Box<Transport>),
     Simulated(Simulator),
 }
 
-/// A client of an API server that has answered.
+/// A client for an API server that has responded to `/readyz`.
 pub(super) struct Connected {
     pub(super) api: ApiClient,
     pub(super) destination: Destination,
-    /// Whether that server has passed `/readyz`.
+    /// Whether the `/readyz` check passed.
     pub(super) is_ready: bool,
 }
 
 impl Access {
-    /// Issues credentials. A simulated cluster needs none, and gets a new simulator.
+    /// Issues credentials for `identity`. For a simulated cluster, creates a new simulator instead.
     ///
     /// # Errors
-    /// If Muster has neither the cluster's CA key nor a kubeconfig, or they cannot be used.
+    /// Returns an error if Muster has neither the cluster's CA key nor a kubeconfig, or if they are
+    /// invalid.
     pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, Trouble> {
         if server.ledger.read(|state| simulated::is_simulated(state, cluster)) {
             return Ok(Self::Simulated(Simulator::new(server, &cluster.id, identity == Identity::Anonymous)));
@@ -78,7 +80,7 @@ impl Access {
         Ok(Self::Real(Box::new(Transport::new(Some(server.clone()), authority, credential)?)))
     }
 
-    /// Creates a client of one destination.
+    /// Creates a client for one destination.
     pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, Trouble> {
         match self {
             Self::Real(transport) => transport.client(destination),
@@ -86,10 +88,10 @@ impl Access {
         }
     }
 
-    /// Connects to the first of `destinations` that is ready, or else to one that answers.
+    /// Connects to the first of `destinations` that is ready, falling back to any that responds.
     ///
     /// # Errors
-    /// The most specific reason why none answers.
+    /// Returns the most specific error if no destination responds.
     pub(super) async fn connect(&self, destinations: Vec<Destination>) -> Result<Connected, Trouble> {
         let attempts = (0..).zip(destinations).map(|(position, destination)| async move {
             tokio::time::sleep(STAGGER * position).await;
@@ -110,15 +112,15 @@ impl Access {
     }
 }
 
-/// Connects to a cluster for a short piece of work.
+/// Connects to a cluster's API for a short-lived operation.
 pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, Trouble> {
     let access = Access::new(server, cluster, identity)?;
     let destinations = server.ledger.read(|state| destinations(state, cluster));
     Ok(access.connect(destinations).await?.api.client)
 }
 
-/// Lists the ways to the cluster's API by preference: the endpoint, the kubeconfig's server, then
-/// the joined control planes, those in maintenance last.
+/// Lists the cluster's API destinations in order of preference: the endpoint, the kubeconfig's
+/// server, then the joined control planes, with those under maintenance last.
 pub(super) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let mut named = vec![&cluster.spec.kubernetes.endpoint];
     named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));
@@ -130,12 +132,12 @@ pub(super) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination>
     named.into_iter().filter_map(|text| Target::parse(text)).map(Destination::at).chain(planes).collect()
 }
 
-/// Returns the API server of a joined control plane.
+/// Returns the destination of the API server on a joined control plane.
 pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
     Destination::on(cluster, node, api_port(&cluster.spec.kubeadm), TunnelTarget::ApiServer, API_SERVER_NAME)
 }
 
-/// Returns what an [`Access`] depends on. When it changes, the access must be created again.
+/// Returns the values that an [`Access`] depends on. The access must be recreated when they change.
 pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
     let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
     (revision, cluster.spec.kubernetes.endpoint.clone(), simulated::is_simulated(state, cluster))

@@ -1,5 +1,5 @@
-//! Limits the size of an API server's responses. kube reads responses, and errors, into memory
-//! whole.
+//! Limits the size of API server responses, because kube reads whole responses and errors into
+//! memory.
 
 use std::{
     pin::Pin,
@@ -11,14 +11,14 @@ use http_body::{Body, Frame, SizeHint};
 use tower::BoxError;
 
 const MIB: usize = 1024 * 1024;
-/// Bytes of one answer. The longest that a healthy cluster gives is a page of a list: 250 Nodes
-/// with 60 KiB each, six times what they usually have.
+/// The maximum size of one response. The largest response from a healthy cluster is a list page:
+/// 250 Nodes of 60 KiB each, which is 6 times their usual size.
 pub(super) const ANSWER_BYTES_MAX: usize = 16 * MIB;
-/// Maximum bytes of one object in a watch. An API server accepts requests of up to 3 MiB, and adds
-/// managed fields to the object.
+/// The maximum size of one object in a watch. An API server accepts requests of up to 3 MiB and
+/// adds managed fields to the object.
 pub(super) const OBJECT_BYTES_MAX: usize = 4 * MIB;
 
-/// A response of the API server exceeds the size limit.
+/// The error returned when an API server response exceeds the size limit.
 #[derive(Debug, thiserror::Error)]
 #[error("{what} of the API server has more than {} MiB", .bytes_max / MIB)]
 pub(super) struct TooLong {
@@ -26,7 +26,7 @@ pub(super) struct TooLong {
     bytes_max: usize,
 }
 
-/// Sends a request, and bounds the body of its answer.
+/// Sends a request and limits the size of the response body.
 pub(super) async fn bounded<Q, A, E, F>(
     request: Request<Q>,
     send: impl FnOnce(Request<Q>) -> F,
@@ -36,7 +36,7 @@ where
 {
     let watches = request.uri().query().is_some_and(|query| query.split('&').any(|pair| pair == "watch=true"));
     let answer = send(request).await?;
-    // A refused watch is an ordinary response, so the ordinary limit applies.
+    // A rejected watch returns an ordinary response, so the ordinary limit applies.
     let is_watch = watches && answer.status().is_success();
     Ok(answer.map(|body| Bounded::new(body, is_watch)))
 }

@@ -1,4 +1,4 @@
-//! Calls to an API server, each with a limit of time.
+//! API server requests with timeouts.
 
 use std::{future::Future, time::Duration};
 
@@ -12,21 +12,23 @@ use zeroize::Zeroizing;
 
 use super::trouble::Trouble;
 
-/// How long any one answer may take.
+/// The default timeout for one request.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(15);
-/// The timeout of a list with a limit, for which an API server may read all objects of a kind.
+/// The timeout for a list request with `limit`, for which the API server may read all objects of a
+/// kind.
 const SLOW_LIST_TIMEOUT: Duration = Duration::from_secs(60);
-/// The timeout of `/readyz`, including the connection. An API server gives etcd two seconds.
+/// The timeout for `/readyz`, including connection setup. The API server's own etcd check times out
+/// after 2 seconds.
 const READYZ_TIMEOUT: Duration = Duration::from_secs(8);
-/// The longest message of an API server that is passed on.
+/// The length to which API server messages are truncated.
 const MESSAGE_BYTES_MAX: usize = 300;
 
 const JSON: &str = "application/json";
-/// The media type of a list that has only the metadata of its objects.
+/// The media type for a list that contains only object metadata.
 pub(super) const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
-/// Awaits a call to the API server, with a timeout.
+/// Awaits an API server request with a timeout. `what` names the request in the timeout error.
 pub(super) async fn answer<T>(what: &str, asked: impl Future<Output = kube::Result<T>>) -> Result<T, Trouble> {
     match tokio::time::timeout(ANSWER_WITHIN, asked).await {
         Ok(answer) => Ok(answer?),
@@ -34,8 +36,8 @@ pub(super) async fn answer<T>(what: &str, asked: impl Future<Output = kube::Resu
     }
 }
 
-/// Makes a raw call with an optional content type and body, and returns the response text. Both may
-/// hold secrets, so they are wiped and never quoted in errors.
+/// Sends a raw request with an optional content type and body, and returns the response text. Both
+/// bodies may contain secrets, so they are zeroized and never quoted in errors.
 pub(super) async fn raw(
     client: &Client,
     method: Method,
@@ -53,7 +55,7 @@ pub(super) async fn raw(
     Ok(Zeroizing::new(answer(&what, client.request_text(request)).await?))
 }
 
-/// Gets the object at `path`. Only for objects without secrets.
+/// Gets the object at `path`. Must not be used for objects that contain secrets.
 pub(super) async fn object(client: &Client, path: &str) -> Result<Value, Trouble> {
     let text = raw(client, Method::GET, path, None).await?;
     serde_json::from_str(&text).map_err(|err| kube::Error::SerdeError(err).into())
@@ -77,15 +79,16 @@ async fn exchange(
     tokio::time::timeout(within, exchange).await.map_err(|_| what())?
 }
 
-/// The answer of an API server to `/readyz`.
+/// The result of an API server's `/readyz` check.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Readiness {
     Ready,
-    /// The names of the failed checks, or the status if it names none.
+    /// Not ready. Contains the names of the failed checks, or the HTTP status if the response lists
+    /// none.
     NotReady(String),
 }
 
-/// Asks an API server whether it is ready.
+/// Queries an API server's `/readyz` endpoint.
 pub(super) async fn readiness(client: &Client) -> Result<Readiness, Trouble> {
     let response = exchange(client, (Method::GET, "/readyz"), ("accept", "*/*"), Vec::new(), READYZ_TIMEOUT).await?;
     if response.status().is_success() {
@@ -100,7 +103,7 @@ pub(super) async fn readiness(client: &Client) -> Result<Readiness, Trouble> {
     Ok(Readiness::NotReady(if failed.is_empty() { response.status().to_string() } else { failed.join(", ") }))
 }
 
-/// A response in JSON. The body is null if it cannot be parsed.
+/// An HTTP status code and a JSON body. The body is null if it cannot be parsed.
 #[derive(Debug)]
 pub(super) struct Answer {
     pub(super) code: u16,
@@ -118,7 +121,8 @@ impl Answer {
         (200..300).contains(&self.code)
     }
 
-    /// Returns the reason of a refusal. A PodDisruptionBudget's is among the causes.
+    /// Returns the error message of a failed request. Prefers the first cause, which is where a
+    /// PodDisruptionBudget is named.
     pub(super) fn message(&self) -> String {
         let said = self.body["details"]["causes"][0]["message"].as_str().or(self.body["message"].as_str());
         said.map_or_else(|| format!("status {}", self.code), |said| clip_to(said, MESSAGE_BYTES_MAX))
@@ -131,14 +135,15 @@ impl Answer {
     }
 }
 
-/// Sends a `POST`, or a `PATCH` with a merge patch. The caller judges the status.
+/// Sends a `POST`, or a `PATCH` with a merge patch. The caller must check the status code.
 pub(super) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<Answer, Trouble> {
     let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
     let sent = exchange(client, (method, path), ("content-type", media_type), body.to_string().into(), ANSWER_WITHIN);
     Ok(sent.await?.into())
 }
 
-/// Gets an object without secrets; `None` if it does not exist.
+/// Gets the object at `path`, or `None` if it does not exist. Must not be used for objects that
+/// contain secrets.
 pub(super) async fn find(client: &Client, path: &str) -> Result<Option<Value>, Trouble> {
     find_as(client, path, JSON).await
 }
@@ -149,18 +154,19 @@ async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Val
     match answer.code {
         404 if answer.body["kind"] == "Status" => Ok(None),
         200 if answer.body.is_object() => Ok(Some(answer.body)),
-        // A truncated response, or a proxy's, must not be taken for an empty list.
+        // A truncated response, or one from a proxy, must not be mistaken for an empty list.
         200 | 404 => Err(Trouble::down(LinkCondition::Failing, format!("the response to {path} cannot be parsed"))),
         _ => Err(answer.into_error()),
     }
 }
 
-/// Lists the objects at `path` with one request; none if the API server does not serve it.
+/// Lists the objects at `path` in a single request. Returns an empty list if the API server does
+/// not serve the path.
 pub(super) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, Trouble> {
     list_as(client, path, JSON).await
 }
 
-/// Lists objects like [`list`], in the media type `accept`.
+/// Lists objects like [`list`], using `accept` as the media type.
 pub(super) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, Trouble> {
     let mut list = find_as(client, path, accept).await?.unwrap_or_default();
     Ok(if let Some(Value::Array(items)) = list.get_mut("items") { std::mem::take(items) } else { Vec::new() })
@@ -180,7 +186,8 @@ pub(super) struct NodeRow {
     pub(super) version: String,
 }
 
-/// Reads all Nodes afresh, at a hundredth of the size of their objects.
+/// Lists all Nodes with an uncached read in table format, which is about 1% of the size of the full
+/// objects.
 pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, Trouble> {
     let table = find_as(client, "/api/v1/nodes?includeObject=None", TABLE).await?.unwrap_or_default();
     let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
@@ -198,17 +205,17 @@ pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, Trouble> 
     Ok(items(&table["rows"]).iter().map(|it| row(&it["cells"])).collect())
 }
 
-/// Returns the elements of a JSON array; none for any other value.
+/// Returns the elements of a JSON array, or an empty slice for any other value.
 pub(super) fn items(value: &Value) -> &[Value] {
     value.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Returns a JSON string; empty for any other value.
+/// Returns the content of a JSON string, or an empty string for any other value.
 pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Returns `namespace/name` of an object.
+/// Returns an object's name as `namespace/name`.
 pub(super) fn full_name(object: &Value) -> String {
     let name = format!("{}/{}", text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]));
     clip_to(&name, MESSAGE_BYTES_MAX)

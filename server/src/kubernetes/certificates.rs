@@ -1,6 +1,7 @@
-//! Manages the Secret `kubeadm-certs`: uploads it while control planes need it, extends its life
-//! while they wait, and deletes it when the join window ends. Each window has its own key. A window
-//! is ended in the log, with a new key, before anything is deleted.
+//! Manages the `kubeadm-certs` Secret: uploads it while control planes need it, extends its
+//! lifetime while they wait, and deletes it when the join window ends. Each window has its own
+//! certificate key. The end of a window is committed to the Raft log, with a new key, before
+//! anything is deleted.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -24,21 +25,22 @@ use crate::{
     operations::{Server, certificates_object, sealed_secret::Secret},
 };
 
-/// The polling interval, in addition to changes: an upload also becomes stale through time alone.
+/// The polling interval. Watching state changes is not enough, because an upload also expires over
+/// time.
 const TICK: Duration = Duration::from_secs(5);
 
-/// What is to be done now.
+/// The next action for the `kubeadm-certs` Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
     /// The Secret is needed, but is missing or about to expire.
     Upload,
-    /// Nobody needs it any more: the next window gets another key.
+    /// No node needs the Secret any more. End the join window and rotate the key.
     EndWindow,
-    /// The window has ended.
+    /// The join window has ended. Delete the Secret.
     Delete,
 }
 
-/// Keeps `kubeadm-certs` as it has to be, until something goes wrong.
+/// Reconciles the `kubeadm-certs` Secret until an error occurs.
 pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
     let mut watch = server.ledger.watch(|_| true);
     loop {
@@ -73,7 +75,8 @@ fn failing(err: &anyhow::Error) -> Trouble {
     Trouble::down(LinkCondition::Failing, format!("{NAME}: {err:#}"))
 }
 
-/// Creates the owner token first, so that the Secret expires even if Muster never comes back.
+/// Uploads `kubeadm-certs`. Creates its owner token first, so that the Secret expires even if
+/// Muster never deletes it.
 async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
     let owner = certificates_object::owner(&cluster.id, server.ledger.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
@@ -84,7 +87,7 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
     moved(server, &cluster.id, CertificatesStep::Uploaded).await
 }
 
-/// Ends the join window. A refusal is ignored: the window may have opened again meanwhile.
+/// Ends the join window. A rejected proposal is ignored, because the window may have reopened.
 async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
     let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
     match server.ledger.propose(command).await {

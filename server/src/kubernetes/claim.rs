@@ -1,12 +1,12 @@
-//! Converts a cluster's certificate request into the input of the approval rules: who made it, and
-//! what its PKCS#10 asks for. Nothing is decided here.
+//! Converts a CertificateSigningRequest into the input of the approval rules: the requester and the
+//! content of the PKCS#10 request. This module makes no approval decisions.
 
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use muster_state::{Digest, csr::CsrClaim};
 
 use crate::operations::kubelet_request;
 
-/// What the request says.
+/// Extracts the signer, requester, usages and PKCS#10 content from a CSR.
 pub(super) fn of(request: &CertificateSigningRequest) -> CsrClaim {
     let spec = &request.spec;
     let claim = CsrClaim {
@@ -20,7 +20,7 @@ pub(super) fn of(request: &CertificateSigningRequest) -> CsrClaim {
     claim.bounded()
 }
 
-/// SHA-256 of the PKCS#10, as it was posted.
+/// Returns the SHA-256 digest of the CSR's PKCS#10 request, as submitted.
 pub(super) fn digest(request: &CertificateSigningRequest) -> Digest {
     kubelet_request::digest(&request.spec.request.0)
 }

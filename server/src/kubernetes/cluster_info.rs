@@ -1,5 +1,5 @@
-//! Checks with an anonymous request whether `kube-public/cluster-info` is public, and closes it if
-//! the cluster file says so.
+//! Checks with an anonymous request whether `kube-public/cluster-info` is public, and revokes
+//! public access if the cluster file requires it.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -15,28 +15,29 @@ use muster_state::{
 use super::{call::raw, of_cluster, settings, trouble::Trouble};
 use crate::operations::Server;
 
-/// The interval of the check, since somebody may make it public again.
+/// The interval between checks, which detect when public access is granted again.
 const TICK: Duration = Duration::from_secs(600);
-/// The interval while it is closed: each `kubeadm upgrade apply` opens it.
+/// The interval between checks while public access is revoked. It is shorter because each `kubeadm
+/// upgrade apply` restores access.
 const CLOSED_TICK: Duration = Duration::from_secs(30);
-/// After the binding is deleted, public access is checked this many times, `LAG` apart: ten seconds
-/// in all. If it remains, another binding grants it.
+/// The number of checks for public access after the binding is deleted, `LAG` apart (10 seconds in
+/// total). If access remains after that, another binding grants it.
 const LAGS: usize = 20;
 const LAG: Duration = Duration::from_millis(500);
 
-/// The API path of `cluster-info`.
+/// Returns the API path of `cluster-info`.
 pub(super) fn object() -> String {
     format!("/api/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/configmaps/{CLUSTER_INFO}")
 }
 
-/// Path of the RoleBinding that lets everybody read `cluster-info`.
+/// Returns the API path of the RoleBinding that grants anonymous read access to `cluster-info`.
 fn binding() -> String {
     format!(
         "/apis/rbac.authorization.k8s.io/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/rolebindings/{CLUSTER_INFO_BINDING}"
     )
 }
 
-/// Checks, closes and records public access until an error occurs. `everybody` is an anonymous
+/// Checks, revokes and records public access until an error occurs. `everybody` is an anonymous
 /// client.
 pub(super) async fn keep(
     client: &Client,
@@ -60,7 +61,7 @@ pub(super) async fn keep(
         was_closed = !public && server.ledger.read(|state| is_to_be_closed(state, id));
         tokio::select! {
             () = tokio::time::sleep(if was_closed { CLOSED_TICK } else { TICK }) => {}
-            // If closing has just failed, because another binding grants access, wait for the next
+            // If revoking has just failed because another binding grants access, wait for the next
             // tick.
             asked = until_asked(server, id), if public && !closes => asked?,
         }
@@ -86,7 +87,8 @@ async fn is_public(everybody: &Client) -> Result<bool, Trouble> {
     }
 }
 
-/// Checks repeatedly: a busy API server takes some time to notice a deleted binding.
+/// Checks whether `cluster-info` stays public. Retries, because a busy API server takes time to
+/// notice a deleted binding.
 async fn is_still_public(everybody: &Client) -> Result<bool, Trouble> {
     for _ in 0..LAGS {
         if !is_public(everybody).await? {

@@ -1,5 +1,5 @@
-//! Checks that the cluster has the bootstrap tokens that the records list, and none that have
-//! ended. No Secret is read: a dry-run deletion shows whether one exists.
+//! Detects bootstrap token drift: live tokens that are missing from the cluster, and deleted tokens
+//! that still exist there. Secrets are never read; a dry-run deletion shows whether one exists.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,20 +22,21 @@ use super::{
 };
 use crate::operations::Server;
 
-/// Between two rounds.
+/// The interval between two comparisons.
 const ROUND: Duration = Duration::from_secs(10 * 60);
-/// Tokens per batch. After each batch the results are recorded, followed by a pause.
+/// The number of tokens per batch. After each batch, the results are recorded and the task pauses.
 const PART: usize = 50;
-/// The pause between batches. At 50 calls a second, ten thousand tokens take under four minutes.
+/// The pause between batches. At 50 requests per second, 10,000 tokens take under 4 minutes.
 const PAUSE: Duration = Duration::from_secs(1);
-/// A deleted token is checked once more after this delay. By then the previous leader's last
+/// The time after deletion at which a token is checked again. By then, the previous leader's last
 /// request has arrived or timed out.
 const SETTLED_MS: u64 = 15 * 1000;
-/// Deleted tokens older than this are not checked, so each is checked only once or twice. The
-/// cluster deletes expired tokens by itself.
+/// The time after deletion beyond which a token is no longer checked, so that each is checked only
+/// once or twice. Kubernetes deletes expired tokens itself.
 const LATELY_MS: u64 = 60 * 60 * 1000;
 
-/// Compares at once and every ten minutes, until something goes wrong.
+/// Compares the cluster's tokens with the state immediately and then every 10 minutes, until an
+/// error occurs.
 pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
     let mut swept = BTreeSet::new();
     loop {
@@ -58,7 +59,7 @@ pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -
     }
 }
 
-/// The tokens to check: those that should exist, and those deleted recently.
+/// Returns the tokens to check: live tokens and recently deleted tokens.
 fn asked(
     state: &State,
     cluster: &ClusterId,
@@ -78,15 +79,15 @@ fn asked(
     tokens.map(|token| (token.id.clone(), token.state)).collect()
 }
 
-/// Checks one token. A live one gets only a dry-run deletion. An ended one is really deleted if it
-/// still exists.
+/// Checks one token's Secret for drift. Uses a dry-run deletion for a live token, and a real
+/// deletion for a token that is recorded as deleted.
 async fn ask(client: &Client, id: &TokenId, state: BootstrapTokenState) -> Result<Option<TokenDifference>, Trouble> {
     let has_ended = state == BootstrapTokenState::Deleted;
     let path = if has_ended { one(id) } else { format!("{}?dryRun=All", one(id)) };
     match call(client, Method::DELETE, &path, Zeroizing::default()).await {
         Ok(()) => Ok(has_ended.then_some(TokenDifference::LeftOver)),
         Err(Trouble::Absent) => Ok((!has_ended).then_some(TokenDifference::Missing)),
-        // The Secret is not Muster's, so it is left alone.
+        // The Secret does not belong to Muster, so it is not deleted.
         Err(Trouble::Rejected(_)) => Ok((!has_ended).then_some(TokenDifference::Foreign)),
         Err(other) => Err(other),
     }

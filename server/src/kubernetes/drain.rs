@@ -1,5 +1,5 @@
-//! Makes one round of cordons and evictions. It waits for no Pod; `maintenance` repeats it.
-//! docs/maintenance.md has the rules.
+//! Runs one round of cordons and evictions. A round does not wait for Pods to terminate;
+//! `maintenance` repeats it. See docs/maintenance.md for the rules.
 
 mod cordon;
 mod pods;
@@ -18,29 +18,31 @@ use super::call::{METADATA, find, full_name, list, list_as, node_rows, send, tex
 use super::trouble::Trouble;
 use crate::clock::now_ms;
 
-/// How many Nodes are worked on at once. Each has one request under way.
+/// The number of Nodes processed concurrently, with one request in flight for each.
 const AT_ONCE: usize = 16;
-/// After this time a round ends its evictions soon, so that its results are recorded.
+/// The soft time limit for a round's evictions, so that its results are recorded regularly.
 const ROUND: Duration = Duration::from_secs(10);
-/// Tries for a cordon. It is written only at the version that was read, and the kubelet writes its
-/// status in between now and then.
+/// The number of attempts to patch a cordon. The patch is conditional on the resourceVersion, so it
+/// can conflict with kubelet status updates.
 const TRIES: usize = 3;
-/// A list from the API server's cache, which has an index by Node.
+/// The query for a list from the API server's cache, which is indexed by Node.
 const CACHED: &str = "resourceVersion=0";
-/// A current list. With a limit, which no Node's Pods reach, etcd is read in parts.
+/// The query for a consistent list. The limit is above any Node's Pod count and makes the API
+/// server read etcd in pages.
 const CURRENT: &str = "limit=5000";
-/// Of Pods that have ended a Node may have any number.
+/// The field selector that excludes terminated Pods, of which a Node may have any number.
 const NOT_ENDED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
-/// The most names in one list of a result.
+/// The maximum number of names in each list of a result.
 pub(super) const NAMES_MAX: usize = 1000;
 
-/// A Node as it is after a patch, `None` if it is gone; or why the cluster refuses the patch.
+/// The result of patching a Node: the updated Node, `None` if it no longer exists, or the API
+/// server's reason for rejecting the patch.
 type Patched = Result<Option<Value>, String>;
 
-/// Lifts and sets the cordons, evicts Pods, and reads afresh what is left.
+/// Runs one drain round: uncordons and cordons Nodes, evicts Pods, and lists the Pods that remain.
 pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Trouble> {
     let mut drained = Drained::default();
-    // First, so that evicted Pods find a place there.
+    // Uncordon first, so that evicted Pods can be scheduled on these Nodes.
     for names in drain.uncordon.chunks(AT_ONCE) {
         let lifting: Vec<_> = names.iter().map(|name| patch(api, name, None)).collect();
         for (name, node) in names.iter().zip(try_join_all(lifting).await?) {
@@ -53,7 +55,7 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
             }
         }
     }
-    // All cordons before any eviction, so that no Pod moves to another Node of the same wave.
+    // Cordon all Nodes before any eviction, so that no Pod moves to another Node in the same wave.
     let mut cordoned = Vec::new();
     for nodes in drain.drain.chunks(AT_ONCE) {
         let setting: Vec<_> = nodes.iter().map(|node| patch(api, &node.name, Some(&node.why))).collect();
@@ -61,14 +63,14 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
     }
     let until = Instant::now() + ROUND;
     for (nodes, objects) in drain.drain.chunks(AT_ONCE).zip(cordoned.chunks(AT_ONCE)) {
-        // Slow evictions on the first Nodes must not keep the others from ever having a turn.
+        // Slow evictions on the first Nodes must not starve the others.
         let until = until.max(Instant::now() + Duration::from_secs(1));
         let emptying: Vec<_> =
             nodes.iter().zip(objects).map(|(node, it)| empty(api, node, it, CACHED, until)).collect();
         drained.nodes.extend(try_join_all(emptying).await?);
     }
-    // Only a list that is known to be current says that a Node is empty. Before 1.31 the API
-    // server reads all Pods of the cluster for it, so these go one at a time.
+    // Only a consistent list proves that a Node is empty. Before Kubernetes 1.31, the API server
+    // reads all Pods in the cluster for such a list, so these run one at a time.
     let until = Instant::now() + ROUND;
     for ((left, node), object) in drained.nodes.iter_mut().zip(&drain.drain).zip(&cordoned) {
         if left.pods == 0 && Instant::now() < until {
@@ -83,7 +85,7 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
     Ok(drained)
 }
 
-/// Evicts what may be evicted from a Node, and says what is left.
+/// Evicts the evictable Pods from a Node and reports the Pods that remain.
 async fn empty(
     api: &Client,
     node: &DrainedNode,
@@ -113,14 +115,15 @@ async fn empty(
     Ok(left(u32::try_from(held.len()).unwrap_or(u32::MAX), muster_state::limits::clip(&first.unwrap_or_default())))
 }
 
-/// Why the Pod holds its Node afterwards; `None` if it is gone, or in a dry run might go.
+/// Evicts a Pod and returns why it still blocks the drain. Returns `None` if the Pod no longer
+/// exists or a dry run succeeds.
 async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<Held> {
     let [namespace, name, uid] = ["namespace", "name", "uid"].map(|field| text(&pod["metadata"][field]));
     let eviction = json!({
         "apiVersion": "policy/v1",
         "kind": "Eviction",
         "metadata": { "name": name, "namespace": namespace },
-        // A StatefulSet makes another Pod of the same name, on another Node.
+        // A StatefulSet recreates the Pod with the same name on another Node.
         "deleteOptions": { "preconditions": { "uid": uid } },
     });
     let query = if dry_run { "?dryRun=All" } else { "" };
@@ -133,12 +136,13 @@ async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<Held> {
             Some(Held::Ending)
         }
         Ok(answer) => Held::of_refusal(&answer),
-        // One slow webhook must not end the round. An API server that is gone ends it later.
+        // One slow webhook must not abort the round. If the API server is down, a later request
+        // aborts it.
         Err(trouble) => Some(Held::Refused(trouble.to_string())),
     }
 }
 
-/// Sets Muster's cordon with that reason, or without one lifts it.
+/// Cordons a Node with the reason `why`, or removes Muster's cordon if `why` is `None`.
 async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, Trouble> {
     let (path, mut refusal) = (format!("/api/v1/nodes/{name}"), String::new());
     for _ in 0..TRIES {
@@ -153,7 +157,7 @@ async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, T
     Ok(Err(refusal))
 }
 
-/// Lists the Nodes that have a cordon which Muster did not set.
+/// Lists the cordoned Nodes that Muster did not cordon.
 async fn cordoned_by_others(api: &Client) -> Result<Vec<String>, Trouble> {
     let cordoned = list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
     let foreign = cordoned.iter().filter(|node| !cordon::is_musters(node));

@@ -1,8 +1,8 @@
-//! The leader's monitoring of each cluster's etcd, unless it is external.
+//! Monitors each cluster's etcd from the leader, unless etcd is external.
 //!
-//! Observations go into the log first. Removals decided there are carried out afterwards, following
-//! an observation that is newer than the decision. Member ids are random and never reused, so a late
-//! or repeated removal finds nothing to remove. kubeadm adds and promotes members.
+//! Observations are committed to the Raft log first. A member removal decided there is executed
+//! only after an observation that is newer than the decision. Member IDs are random and never
+//! reused, so a late or repeated removal has no effect. kubeadm adds and promotes members.
 
 mod client;
 mod observer;
@@ -25,13 +25,14 @@ use crate::{ledger::ProposeError, operations::Server};
 
 /// The interval between observations during a join or a removal.
 const BUSY: Duration = Duration::from_secs(2);
-/// The number of consecutive failures before etcd is recorded as unreachable. A single one may be
-/// just an election.
+/// The number of consecutive failures after which etcd is recorded as unreachable. A single failure
+/// may be just a leader election.
 const FAILURES_TOLD: u32 = 2;
-/// A removal that has failed for this long is given up. The state may then decide it again.
+/// The time after which a failing member removal is abandoned. The state machine may then request
+/// it again.
 const REMOVAL_PATIENCE_MS: u64 = 5 * 60 * 1000;
 
-/// Observes the etcd of one cluster for as long as it is polled.
+/// Monitors the etcd of one cluster until the future is dropped.
 pub(super) async fn keep(shared: &Shared) {
     let Shared { server, id, .. } = shared;
     let mut watch = server.ledger.watch(of_cluster(id));
@@ -62,7 +63,7 @@ fn watched(MemberReport { id, name, peer_urls, learner, status }: MemberReport) 
 }
 
 impl Watcher<'_> {
-    /// Records an observation, and carries out the removals that the state still wants after it.
+    /// Records an observation, then executes the member removals that are still pending.
     async fn act(&mut self, after: u64, observed: Observed) -> Result<(), ProposeError> {
         match observed {
             Observed::NoAccess => Ok(()),
@@ -90,7 +91,7 @@ impl Watcher<'_> {
         Ok(())
     }
 
-    /// Removes the members that the state, after the latest observation, wants removed.
+    /// Removes the etcd members that are still marked for removal after the latest observation.
     async fn carry_out(&self) -> Result<(), ProposeError> {
         for removal in self.removals() {
             match self.observer.remove(&removal.member).await {
@@ -105,7 +106,7 @@ impl Watcher<'_> {
         Ok(())
     }
 
-    /// Gives up removals that have been pending for too long: the decision may be wrong by now.
+    /// Abandons removals that have been pending for too long, because the decision may be outdated.
     async fn give_up(&self) -> Result<(), ProposeError> {
         for removal in self.removals().into_iter().filter(|removal| self.is_old(removal)) {
             self.end(removal, "etcd could not be asked for minutes".into()).await?;
@@ -130,7 +131,7 @@ impl Watcher<'_> {
     }
 }
 
-/// Whether a node is joining etcd or waiting to, or a removal is pending.
+/// Checks whether a node is joining etcd or waiting to join, or a member removal is pending.
 fn is_busy(state: &State, id: &ClusterId) -> bool {
     let Some(cluster) = state.clusters.get(id) else { return false };
     let decided = cluster.etcd.as_ref().is_some_and(|view| !view.removals.is_empty());

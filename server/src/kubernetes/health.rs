@@ -1,7 +1,8 @@
-//! Probes a cluster's components, and records the transitions of its conditions.
+//! Probes a cluster's components and records condition transitions.
 //!
-//! `api_servers` asks every API server and the endpoint, `components` reads the rest through the
-//! link, and `etcd` judges the observations of the etcd task. A healthy cluster causes no log entry.
+//! `api_servers` probes every API server and the endpoint, `components` reads the other components
+//! through the link, and `etcd` evaluates the observations of the etcd task. A healthy cluster
+//! produces no Raft log entries.
 
 mod api_servers;
 mod components;
@@ -26,17 +27,17 @@ use self::{api_servers::ApiServers, components::Components};
 use super::{etcd::Observed, of_cluster, task::Shared};
 use crate::{ledger::Watch, operations::cluster_version};
 
-/// The least time between two probes, however often the cluster's record changes.
+/// The minimum interval between probes, however often the cluster's record changes.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
-/// A condition must be unhealthy for this long before that is recorded. A single failure may be a
-/// restart or an election.
+/// The time for which a condition must stay unhealthy before it is recorded. A single failure may
+/// be a restart or an election.
 const DEBOUNCE: Duration = Duration::from_secs(4);
-/// The most names or details in one message.
+/// The maximum number of names or details in one message.
 const NAMED_MAX: usize = 3;
 
 type Conditions = BTreeMap<ClusterCondition, Condition>;
 
-/// Returns the time between two probes.
+/// Returns the interval between probes, which is shorter for an unhealthy cluster.
 pub(super) const fn interval(is_healthy: bool) -> Duration {
     Duration::from_secs(if is_healthy { 10 } else { 4 })
 }
@@ -51,7 +52,7 @@ pub(super) async fn rest(interval: Duration, watch: &mut Watch) {
     }
 }
 
-/// Probes one cluster for as long as it is polled.
+/// Probes one cluster until the future is dropped.
 pub(super) async fn keep(shared: &Shared) {
     let ledger = &shared.server.ledger;
     let (mut servers, mut components) = (ApiServers::default(), Components::default());
@@ -74,7 +75,8 @@ pub(super) async fn keep(shared: &Shared) {
     }
 }
 
-/// Records the conditions that follow from an observation of etcd. Returns whether all are healthy.
+/// Records the conditions derived from an etcd observation. Returns whether all of them are
+/// healthy.
 pub(super) async fn record_etcd(shared: &Shared, observed: &Observed) -> bool {
     let conditions = {
         let (quotas, nodes) = (shared.etcd_quotas.lock(), shared.nodes.lock());
@@ -86,7 +88,8 @@ pub(super) async fn record_etcd(shared: &Shared, observed: &Observed) -> bool {
     record(shared, conditions.unwrap_or_default(), None).await
 }
 
-/// Marks the recorded conditions as Unknown, because no leader has observed the cluster for a while.
+/// Resets the conditions that are True to Unknown, because no leader has observed the cluster
+/// recently.
 pub(super) async fn expire(shared: &Shared) {
     let ledger = &shared.server.ledger;
     let known = ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
@@ -99,12 +102,12 @@ pub(super) async fn expire(shared: &Shared) {
 /// Debounces unhealthy conditions.
 #[derive(Default)]
 pub(super) struct Recorder {
-    /// For each condition that was last observed unhealthy: that observation, and since when.
+    /// The last observation of each unhealthy condition, and the time at which it became unhealthy.
     unhealthy: BTreeMap<ClusterCondition, (Condition, Instant)>,
 }
 
 impl Recorder {
-    /// Returns whether an observation may be recorded over `recorded`.
+    /// Checks whether the observation `new` passes debouncing and may replace `recorded`.
     fn admits(&mut self, kind: ClusterCondition, new: &Condition, recorded: Option<&Condition>, now: Instant) -> bool {
         let last = self.unhealthy.remove(&kind);
         if new.status.is_healthy() {
@@ -112,15 +115,16 @@ impl Recorder {
         }
         self.unhealthy.insert(kind, (new.clone(), last.as_ref().map_or(now, |(_, since)| *since)));
         last.is_some_and(|(last, since)| {
-            // A crash loop shows another reason at each probe, which must not fill the log.
+            // A crash loop reports a different reason at each probe, which must not flood the Raft
+            // log.
             let is_settled = last.is_equivalent(new) || recorded.is_none_or(|it| it.status != new.status);
             is_settled && now.duration_since(since) >= DEBOUNCE
         })
     }
 }
 
-/// Records transitions, and returns whether all of `observed` is healthy. Without `versions` the
-/// recorded ones stay.
+/// Records condition transitions, and returns whether all of `observed` is healthy. If `versions`
+/// is `None`, the recorded API server versions are kept.
 async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap<String, String>>) -> bool {
     // Held until the commit, so that the two probing tasks do not overwrite each other's versions.
     let mut recorder = shared.recorder.lock().await;
@@ -145,7 +149,7 @@ async fn propose(shared: &Shared, health: ClusterHealth) {
     }
 }
 
-/// Has the version in the spec follow the oldest API server.
+/// Updates the Kubernetes version in the cluster's spec to match the oldest API server.
 async fn follow_version(shared: &Shared) {
     let kubelets: Option<BTreeMap<String, String>> = shared.nodes.lock().current().map(|nodes| {
         let planes = nodes.iter().filter(|(_, node)| node.is_control_plane);
@@ -160,14 +164,14 @@ async fn follow_version(shared: &Shared) {
     }
 }
 
-/// Creates a False condition from a description for each node that causes it.
+/// Creates a False condition from `(node, description)` pairs, one for each affected node.
 fn caused_by(reason: &str, details: &[(String, String)]) -> Condition {
     let texts: Vec<&str> = details.iter().map(|(_, text)| text.as_str()).collect();
     let nodes = details.iter().map(|(node, _)| node).filter(|node| !node.is_empty());
     Condition::new(False, reason, some_of(&texts, "; ")).on_nodes(nodes)
 }
 
-/// Joins the first few texts, and counts the rest.
+/// Joins the first `NAMED_MAX` texts and appends "and N more" for the rest.
 fn some_of(texts: &[&str], separator: &str) -> String {
     let shown = texts[..texts.len().min(NAMED_MAX)].join(separator);
     if texts.len() > NAMED_MAX { format!("{shown} and {} more", texts.len() - NAMED_MAX) } else { shown }

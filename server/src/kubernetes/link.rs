@@ -1,5 +1,5 @@
-//! The life cycle of the leader's link to a cluster's API: connect, run the controllers until an
-//! error occurs, record the error, back off, and connect again by any route.
+//! Manages the lifecycle of the link, the leader's connection to a cluster's API: connect, run the
+//! controllers until an error occurs, record the error, back off, and reconnect by any route.
 
 use std::{
     convert::Infallible,
@@ -31,27 +31,29 @@ use super::{
     trouble::Trouble,
 };
 
-/// The interval of the check that the API server is ready and accepts the link.
+/// The interval between checks that the API server is ready and accepts the link's credentials.
 const HEARTBEAT: Duration = Duration::from_secs(10);
-/// After an interruption of this length the Nodes are listed again: etcd may have been restored.
+/// The length of an outage after which the Nodes are listed again, because etcd may have been
+/// restored.
 const RELIST_AFTER: Duration = Duration::from_secs(10);
-/// The least time between two repairs of the link's RBAC.
+/// The minimum interval between repairs of the link's RBAC.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
 
-/// What outlives a connection.
+/// The link state that persists across reconnects.
 struct Link<'a> {
     shared: &'a Shared,
     nodes: Option<NodeWatch<'a>>,
-    /// A change of labels that may have reached only some Nodes.
+    /// A label change that may have been applied to only some Nodes.
     relabel: Option<Relabel>,
-    /// The last destination. It is tried first, so that a renewal keeps the route.
+    /// The last destination used. It is tried first, so that renewing credentials does not change
+    /// the route.
     destination: Option<Destination>,
     disconnected: Instant,
     needs_rights: bool,
     repaired: Option<Instant>,
 }
 
-/// Keeps the link of one cluster for as long as it is polled.
+/// Maintains the link to one cluster until the future is dropped.
 pub(super) async fn keep(shared: &Shared) {
     let disconnected = Instant::now();
     let mut link = Link {
@@ -84,14 +86,14 @@ pub(super) async fn keep(shared: &Shared) {
         let retry_after = if let Trouble::Down { wait, .. } = trouble { wait } else { None };
         tokio::select! {
             () = pace.wait(retry_after) => {}
-            // An agent that has connected is a new route.
+            // A newly connected agent provides a new route, so retry immediately.
             () = changed(shared, known, access::destinations), if retry_after.is_none() => {}
         }
     }
 }
 
-/// Records the link's condition, and returns whether it is new. A failure is ignored: the next
-/// attempt records it again.
+/// Records the link's condition, and returns whether it changed. A failure is ignored, because the
+/// next attempt records the condition again.
 async fn record(shared: &Shared, condition: LinkCondition, message: String) -> bool {
     let command = RecordLink { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
     let is_news = shared.server.ledger.read(|state| command.is_news(state));
@@ -169,7 +171,7 @@ impl Link<'_> {
         Err(Trouble::Renewal)
     }
 
-    /// Connects, and installs the RBAC if it may be missing.
+    /// Connects to an API server, and installs Muster's RBAC if it may be missing.
     async fn connect(&mut self, access: &Access, cluster: &Cluster) -> Result<Connected, Trouble> {
         let mut destinations = read(self.shared, access::destinations).unwrap_or_default();
         destinations.sort_by_key(|destination| Some(destination) != self.destination.as_ref());
@@ -203,7 +205,7 @@ async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, Tro
     if wanted { work.await } else { std::future::pending().await }
 }
 
-/// Ends the link when its API server stops working, or is not ready while another one is.
+/// Ends the session when its API server fails, or is not ready while another one is.
 async fn heartbeat(
     shared: &Shared,
     access: &Access,

@@ -1,5 +1,5 @@
-//! Makes the drain rounds and surveys that a cluster's maintenance asks for, and records their
-//! results. A failure is recorded and does not end the link.
+//! Runs the drain rounds and cluster surveys that maintenance requires, and records their results.
+//! A failure is recorded and does not end the link.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -13,12 +13,13 @@ use tokio::time::{sleep, timeout};
 use super::{drain, etcd::Observer, of_cluster, preflight, trouble::Trouble};
 use crate::operations::Server;
 
-/// The polling interval during maintenance. Planning reads every node, so it is not done per change.
+/// The polling interval during maintenance. Planning reads every node, so it does not run on every
+/// state change.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
-/// The polling interval otherwise, for a machine that starts to need a reboot.
+/// The polling interval outside maintenance, which detects machines that newly need a reboot.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Serves the cluster's maintenance until a result cannot be committed.
+/// Runs the cluster's drain rounds and surveys until a result cannot be committed.
 pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
     let ledger = &server.ledger;
     let (mut watch, mut etcd) = (ledger.watch(of_cluster(id)), Observer::new(server, id));

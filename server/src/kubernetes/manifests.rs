@@ -1,5 +1,5 @@
-//! Applies a cluster's manifests and the operators' bindings, as an administrator. A failure is
-//! recorded and does not end the link.
+//! Applies a cluster's manifests and the role bindings for Muster users, with administrator
+//! credentials. A failure is recorded and does not end the link.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
@@ -23,14 +23,14 @@ use super::{
 };
 use crate::operations::{Server, manifests};
 
-/// The kinds that are applied before all others, which may need them.
+/// The kinds that are applied first, because other objects may depend on them.
 const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
-/// How long the API server may take to serve the kinds of new CustomResourceDefinitions.
+/// The timeout for the API server to start serving the kinds of new CustomResourceDefinitions.
 const SERVED_WITHIN: Duration = Duration::from_secs(15);
-/// The pause between two questions for such a kind.
+/// The interval between discovery requests while waiting for a new kind.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
 
-/// Applies the cluster's manifests whenever they are due, until the log takes no record of it.
+/// Applies the cluster's manifests whenever they are due, until a result cannot be committed.
 pub(super) async fn keep(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
     let due = |state: &State| {
         let cluster = state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated())?;
@@ -53,10 +53,10 @@ pub(super) async fn keep(server: &Server, id: &ClusterId) -> Result<Infallible, 
     }
 }
 
-/// Applies the bindings of the operators' groups, and records that.
+/// Applies the role bindings for the groups of Muster users, and records that in the state.
 ///
 /// # Errors
-/// A sentence on why they could not be applied.
+/// Returns a message if connecting, applying the bindings or committing the result fails.
 pub async fn bind_operators(server: &Server, cluster: &Cluster) -> Result<(), String> {
     let identity = Identity::Administrator("binding the operators' groups");
     let client = connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
@@ -75,7 +75,7 @@ async fn apply_manifests(server: &Server, cluster: &Cluster) -> Result<(), Strin
     })
 }
 
-/// Takes a secret out of a text, also one of which only the beginning is left after clipping.
+/// Redacts `secret` from `text`, even if truncation has left only a prefix of the secret.
 fn redact(text: &str, secret: &str) -> String {
     let text = text.replace(secret, "[redacted]");
     let beginning = secret.char_indices().nth(8).map_or(secret, |(end, _)| &secret[..end]);
@@ -85,7 +85,7 @@ fn redact(text: &str, secret: &str) -> String {
     }
 }
 
-/// Applies all objects, as kubectl does also after one was refused. Returns the first problem.
+/// Applies all objects and, like kubectl, continues after one is rejected. Returns the first error.
 pub(super) async fn apply(client: &Client, objects: &[Value]) -> Result<(), String> {
     let (first, rest): (Vec<&Value>, Vec<&Value>) =
         objects.iter().partition(|one| APPLIED_FIRST.iter().any(|kind| one["kind"] == *kind));
@@ -104,7 +104,8 @@ pub(super) async fn apply(client: &Client, objects: &[Value]) -> Result<(), Stri
     outcome
 }
 
-/// `kinds` keeps what the API server has listed, by the path of each API version.
+/// Applies one object, waiting until `deadline` for its kind to be served. `kinds` caches discovery
+/// responses by API version path.
 async fn apply_one(
     client: &Client,
     one: &Value,
@@ -131,7 +132,8 @@ async fn apply_one(
     }
 }
 
-/// The path of an object; `None` if its kind is not among the listed ones.
+/// Returns the API path of an object, or `None` if the discovery response `listed` does not contain
+/// its kind.
 fn path(api: &str, listed: &Value, one: &Value) -> Option<String> {
     // A name with a slash is a subresource, such as `pods/status`.
     let is_meant = |resource: &&Value| {
@@ -151,7 +153,7 @@ mod tests {
     use super::redact;
 
     #[test]
-    fn a_secret_that_was_cut_off_with_the_message_is_taken_out_too() {
+    fn truncated_secret_is_redacted() {
         assert_eq!(redact("403 not hunter2, sorry", "hunter2"), "403 not [redacted], sorry");
         assert_eq!(redact("403 not correct horse bat…", "correct horse battery staple"), "403 not [redacted]");
     }

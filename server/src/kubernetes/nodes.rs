@@ -1,5 +1,5 @@
-//! Watches a cluster's Nodes, records the transitions of Muster's own, and keeps the labels and
-//! taints of their pools.
+//! Watches a cluster's Nodes, records status changes of the Nodes that Muster manages, and
+//! reconciles their pool labels and taints.
 
 use std::{
     collections::BTreeMap,
@@ -34,27 +34,27 @@ use super::{
 };
 use crate::ledger::Ledger;
 
-/// How often it is looked whether Nodes lack a change of their pool.
+/// The interval between checks for pool label or taint changes that Nodes still need.
 const RELABEL_TICK: Duration = Duration::from_secs(2);
-/// kubeadm's label of control planes. No kubelet may set it.
+/// The label that kubeadm puts on control planes. Kubelets are not allowed to set it.
 const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
 type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
-/// The few fields that are kept of each Node of a cluster, by name.
+/// The cached Nodes of a cluster, by name.
 pub(super) type Nodes = BTreeMap<String, CachedNode>;
 
-/// What is kept of one Node.
+/// The cached fields of one Node.
 pub(super) struct CachedNode {
     pub(super) status: ApiNode,
     pub(super) is_control_plane: bool,
 }
 
-/// The Nodes as the watch has last shown them.
+/// The latest state of a cluster's Nodes, as reported by the watch.
 #[derive(Default)]
 pub(super) struct NodeCache {
     nodes: Nodes,
-    /// `None` until the first list is complete.
+    /// Whether the watch is open. `None` until the first list is complete.
     is_watching: Option<Arc<AtomicBool>>,
 }
 
@@ -65,24 +65,27 @@ impl NodeCache {
     }
 }
 
-/// The watch of a cluster's Nodes. It outlives a connection, so a new route needs no new list.
+/// A watch of a cluster's Nodes. It persists across reconnects, so a route change does not require
+/// a new list.
 pub(super) struct NodeWatch<'a> {
     watcher: Watcher<Node>,
     cache: &'a Mutex<NodeCache>,
-    /// The Nodes of a list that is not complete yet.
+    /// The Nodes received so far while a list is in progress.
     listing: Option<Nodes>,
-    /// The pool labels that Nodes lack and that their kubelets may not set.
+    /// The pool labels that are missing from each Node and that its kubelet is not allowed to set.
     missing_labels: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 impl<'a> NodeWatch<'a> {
-    /// Starts with a list. `client` must follow the link to each new connection.
+    /// Creates a watch that starts with a full list. `client` must always use the link's current
+    /// connection.
     pub(super) fn new(client: Client, cache: &'a Mutex<NodeCache>) -> Self {
         *cache.lock() = NodeCache::default();
         Self { watcher: Watcher::new(client), cache, listing: None, missing_labels: BTreeMap::new() }
     }
 
-    /// Records the status of Nodes until an error occurs. Cancels `listed` once the log has them all.
+    /// Records the status of Nodes until an error occurs. Cancels `listed` once the initial list is
+    /// committed.
     pub(super) async fn run(
         &mut self,
         client: Client,
@@ -153,11 +156,13 @@ fn cached(node: &Node) -> (String, CachedNode) {
     (limits::clip_to(&node.name_any(), limits::CLAIM_MAX), cached)
 }
 
-/// Returns the pool labels that this Node lacks and that its kubelet may not set.
+/// Returns the pool labels that are missing from this Node and that its kubelet is not allowed to
+/// set.
 fn lacks(ledger: &Ledger, cluster: &ClusterId, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
     let name = name(node)?;
     let wanted = ledger.read(|state| {
-        // If Muster's node has not been told to join yet, the Node of this name is another machine.
+        // If Muster's node has not been instructed to join yet, the Node with this name is another
+        // machine.
         let record = state.node_named(cluster, &name).filter(|record| !record.steps.is_empty())?;
         Some(state.clusters.get(cluster)?.spec.pool(&record.placement()?.pool)?.labels.clone())
     })?;
@@ -167,9 +172,10 @@ fn lacks(ledger: &Ledger, cluster: &ClusterId, node: &Node) -> Option<(String, B
     (!lacks.is_empty()).then(|| (node.name_any(), lacks))
 }
 
-/// Brings changes of pools' labels and taints to Nodes that exist, until something goes wrong.
+/// Applies changes to pool labels and taints to existing Nodes, until an error occurs.
 ///
-/// `unfinished` is the change that may have reached only some Nodes. It outlives a broken link.
+/// `unfinished` holds a change that may have been applied to only some Nodes. It persists across
+/// reconnects.
 pub(super) async fn relabel(
     client: Client,
     ledger: &Ledger,
@@ -190,8 +196,8 @@ pub(super) async fn relabel(
     }
 }
 
-/// Gives some Nodes back the labels and taints that they lack. False if no check was due, or one
-/// must be done again.
+/// Restores missing labels and taints on the Nodes that are due for a check. Returns `false` if no
+/// check was due or it must be retried.
 async fn keep_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> Result<bool, Trouble> {
     let now_ms = ledger.now_ms();
     let Some(relabel) = ledger.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) else {
@@ -209,8 +215,8 @@ async fn keep_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> R
     Ok(is_done)
 }
 
-/// False if it must be done again. A Node that is not there needs nothing. The names of those that
-/// needed a change are added to `changed`.
+/// Applies `relabel` to its Nodes, skipping any that do not exist, and adds the names of patched
+/// Nodes to `changed`. Returns `false` if a conflict requires a retry.
 async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<String>) -> Result<bool, Trouble> {
     for name in &relabel.nodes {
         let node = match answer("a Node", api.get(name.as_str())).await {
@@ -226,8 +232,8 @@ async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<Strin
     Ok(true)
 }
 
-/// False if the Node has changed meanwhile, so that it must be done again. A patch that is rejected
-/// is only logged: it would be rejected again, and hold up all other Nodes.
+/// Applies a merge patch to a Node. Returns `false` if a conflict requires a retry. A rejected
+/// patch is only logged, because a retry would fail again and block all other Nodes.
 async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result<bool, Trouble> {
     match answer("labels of a Node", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
         Ok(_) | Err(Trouble::Absent) => Ok(true),
@@ -240,9 +246,9 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
     }
 }
 
-/// Checks whether the cluster already has a Node with the name of a machine that is about to join.
-/// The watch reports an existing Node only when it changes. The response may be older than what the
-/// watch has reported meanwhile, so a caller that finds the name taken must check again.
+/// Records whether the cluster already has a Node with the name of a machine that is about to join.
+/// The watch reports an existing Node only when it changes. The response may be older than the
+/// latest watch event, so a caller that finds the name taken must check again.
 pub(super) async fn look(client: &Client, ledger: &Ledger, cluster: &ClusterId, id: &NodeId) -> Result<(), Trouble> {
     let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|place| place.name.clone()));
     let Some(name) = name else { return Ok(()) };
@@ -250,7 +256,7 @@ pub(super) async fn look(client: &Client, ledger: &Ledger, cluster: &ClusterId, 
     note(ledger, cluster, [(name, seen)].into(), false).await
 }
 
-/// What the Node of that name says now, if there is one.
+/// Gets the current status of the named Node, or `None` if it does not exist.
 pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, Trouble> {
     match answer("a Node", api.get(name.as_str())).await {
         Ok(node) => Ok(Some(read(&node))),
@@ -288,7 +294,8 @@ async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: boo
     Ok(())
 }
 
-/// The Node's name, or `None` if it is not valid in Muster. Such a Node cannot be one of Muster's.
+/// Returns the Node's name, or `None` if it is not a valid Muster node name, in which case Muster
+/// does not manage the Node.
 fn name(node: &Node) -> Option<NodeName> {
     NodeName::parse(&node.name_any()).ok()
 }
@@ -309,7 +316,7 @@ fn read(node: &Node) -> ApiNode {
     let clip = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
     let kubelet_version = status.and_then(|status| status.node_info.as_ref()).map(|info| clip(&info.kubelet_version));
     ApiNode {
-        // Clipped as in the state, so that an unchanged Node compares equal.
+        // Truncated as in the state, so that an unchanged Node compares equal.
         uid: clip(&node.uid().unwrap_or_default()),
         ready: ready.is_some_and(|condition| condition.status == "True"),
         message: limits::clip(&message),

@@ -1,32 +1,33 @@
-//! Back-off between retries: half a second, doubling up to five seconds. Jitter keeps the links to
-//! many clusters from reconnecting all at once.
+//! Exponential backoff from 0.5 to 5 seconds. Jitter keeps the links to many clusters from
+//! reconnecting at the same time.
 
 use std::time::{Duration, Instant};
 
 use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 
-/// The first pause.
+/// The initial delay.
 const FIRST: Duration = Duration::from_millis(500);
-/// The longest pause, before jitter.
+/// The maximum delay, before jitter.
 const LONGEST: Duration = Duration::from_secs(5);
-/// The back-off is reset after this long without a failure.
+/// The time without a failure after which the backoff is reset.
 const GOOD_AFTER: Duration = Duration::from_secs(60);
 /// The longest `Retry-After` that is honoured.
 const ASKED_MAX: Duration = Duration::from_secs(120);
 
-/// The pauses of one piece of work.
+/// The backoff state of one retried operation.
 pub(super) struct Pace {
     pauses: ExponentialBackoff,
     begun: Instant,
 }
 
 impl Pace {
-    /// From the first pause on; the work begins now.
+    /// Creates a backoff at its initial delay.
     pub(super) fn new() -> Self {
         Self { pauses: pauses(), begun: Instant::now() }
     }
 
-    /// Waits before the next try, at least as long as was asked for.
+    /// Sleeps before the next attempt, for at least the `Retry-After` value `asked` (capped at
+    /// `ASKED_MAX`).
     pub(super) async fn wait(&mut self, asked: Option<Duration>) {
         if self.begun.elapsed() >= GOOD_AFTER {
             self.pauses = pauses();
@@ -51,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_are_bounded_and_never_end() {
+    fn backoff_grows_to_limit_and_never_ends() {
         let all: Vec<Duration> = pauses().take(1_000).collect();
         assert_eq!(all.len(), 1_000);
         assert!(all[0] >= FIRST && all[0] <= 2 * FIRST);

@@ -1,4 +1,4 @@
-//! Inspects a cluster for what speaks against an upgrade. It changes nothing.
+//! Inspects a cluster for problems that would block an upgrade. All requests are read-only.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,24 +20,24 @@ use super::{
 };
 use crate::operations::Server;
 
-/// The most entries of each list of a survey, but for that of Nodes that are not Ready.
+/// The maximum number of entries in each list of a survey, except the list of NotReady Nodes.
 const ENTRIES_MAX: usize = 50;
-/// The most names within one entry.
+/// The maximum number of example names in one entry.
 const EXAMPLES_MAX: usize = 5;
-/// The most API servers whose metrics are read, all at once.
+/// The maximum number of API servers whose metrics are read. They are read concurrently.
 const SERVERS_MAX: usize = 9;
-/// The most services of webhooks that are looked at.
+/// The maximum number of webhook Services to inspect.
 const SERVICES_MAX: usize = 200;
-/// A client chooses its own name in `managedFields`.
+/// The length limit for a client's name in `managedFields`, which the client chooses freely.
 const CLIENT_BYTES_MAX: usize = 64;
 
-/// Group, version and resource.
+/// An API group, version and resource name.
 type Resource = [String; 3];
 
-/// What the metrics of API servers say.
+/// Deprecated API usage, parsed from an API server's metrics.
 #[derive(Default)]
 struct Metrics {
-    /// The minor version that no longer serves it.
+    /// The Kubernetes minor version that removes each deprecated resource.
     removed_in: BTreeMap<Resource, String>,
     requests: BTreeMap<Resource, u64>,
 }
@@ -52,7 +52,7 @@ impl Metrics {
         };
         let resource = || ["group", "version", "resource"].map(label);
         if name == "apiserver_request_total" {
-            // From a million on it is written with an exponent.
+            // Values of 1,000,000 and above use exponent notation.
             *self.requests.entry(resource()).or_default() += value.parse::<f64>().unwrap_or_default() as u64;
         } else if name == "apiserver_requested_deprecated_apis" && !label("removed_release").is_empty() {
             self.removed_in.insert(resource(), label("removed_release"));
@@ -60,10 +60,12 @@ impl Metrics {
     }
 }
 
-/// Inspects a cluster in full, as an administrator, and records the result.
+/// Runs all upgrade preflight checks on a cluster with administrator credentials, and records the
+/// result.
 ///
 /// # Errors
-/// A sentence on why it could not be inspected.
+/// Returns a message if the cluster is unknown or cannot be inspected, or if the result cannot be
+/// committed.
 pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String> {
     let started_ms = server.ledger.now_ms();
     let cluster = server.ledger.read(|state| state.cluster(id).cloned().map(Box::new)).map_err(|it| it.to_string())?;
@@ -72,7 +74,7 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
     server.ledger.propose(command).await.map_err(|err| err.to_string())
 }
 
-/// Reads etcd's members and the Nodes afresh, which is all that maintenance needs between its steps.
+/// Fetches the current etcd members and Nodes, which is all that maintenance needs between steps.
 pub(super) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, Trouble> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
@@ -118,14 +120,15 @@ async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, Troub
     })
 }
 
-/// Reads the metrics of one API server; `None` if it gives none.
+/// Reads the metrics of one API server, or returns `None` if the request fails.
 async fn metrics(api: &Client) -> Option<Metrics> {
     let mut metrics = Metrics::default();
     raw(api, Method::GET, "/metrics", None).await.ok()?.lines().for_each(|line| metrics.read(line));
     Some(metrics)
 }
 
-/// Lists the API servers of Muster's control planes, and the others that announce themselves.
+/// Lists the API servers on Muster's control planes, and any others in the endpoints of the
+/// `kubernetes` Service.
 async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<Destination>, Trouble> {
     known.retain(|destination| !destination.node_name.is_empty());
     for slice in endpoint_slices(api, "default", "kubernetes").await? {
@@ -147,7 +150,8 @@ async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedA
     for (key, removed_in) in all.into_iter().take(ENTRIES_MAX) {
         let [group, version, resource] = key;
         let form = if group.is_empty() { version.clone() } else { format!("{group}/{version}") };
-        // By the preferred version, so that this look does not count as a use of the old one.
+        // Use the preferred version, so that this request does not count as a use of the deprecated
+        // one.
         let served = if group.is_empty() { None } else { find(api, &format!("/apis/{group}")).await? };
         let preferred = served.as_ref().and_then(|group| group["preferredVersion"]["groupVersion"].as_str());
         let mut clients = BTreeSet::new();
@@ -175,7 +179,7 @@ async fn webhooks(api: &Client) -> Result<Vec<Webhook>, Trouble> {
         for all in list(api, &format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations")).await? {
             for hook in items(&all["webhooks"]).iter().filter(|hook| hook["failurePolicy"] != "Ignore") {
                 let service = ["namespace", "name"].map(|it| text(&hook["clientConfig"]["service"][it]).to_owned());
-                // The API server takes any text for these.
+                // The API server does not validate these names.
                 if service.iter().all(|word| muster_cluster::NodeName::parse(word).is_ok()) {
                     by_service.entry(service).or_default().insert(clip_to(text(&hook["name"]), 253));
                 }
@@ -196,8 +200,8 @@ async fn webhooks(api: &Client) -> Result<Vec<Webhook>, Trouble> {
     Ok(found)
 }
 
-/// The Node on which all ready endpoints of a service are, or an empty name if it has none. `None`:
-/// it outlasts the drain of any one Node.
+/// Returns the Node that hosts all ready endpoints of a Service, or an empty name if there are no
+/// ready endpoints. Returns `None` if the Service survives the drain of any single Node.
 fn only_node(slices: &[Value]) -> Option<String> {
     let ready = slices.iter().flat_map(|it| items(&it["endpoints"])).filter(|it| it["conditions"]["ready"] != false);
     let nodes: Option<BTreeSet<&str>> = ready.map(|endpoint| endpoint["nodeName"].as_str()).collect();
@@ -222,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_apis_with_a_date_for_their_end_count_and_with_all_their_requests() {
+    fn metrics_track_apis_with_removal_release_and_sum_requests() {
         let mut metrics = Metrics::default();
         for line in [
             "# HELP apiserver_request_total [STABLE] Counter",
@@ -240,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_webhook_is_in_danger_unless_it_is_served_from_two_nodes_or_from_outside() {
+    fn webhook_is_at_risk_unless_replicated_or_external() {
         let on = |node: &str, ready| json!({ "nodeName": node, "conditions": { "ready": ready } });
         let of = |endpoints: Value| only_node(&[json!({ "endpoints": endpoints })]);
         assert_eq!(of(json!([on("a", true), on("a", true), on("b", false)])).as_deref(), Some("a"));

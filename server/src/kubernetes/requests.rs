@@ -1,5 +1,5 @@
-//! Handles certificate requests: each is decided in the log, then approved or denied at the
-//! resource version that was examined.
+//! Handles CertificateSigningRequests. Each decision is committed to the Raft log, then the CSR is
+//! approved or denied at the resourceVersion that was examined.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,18 +34,19 @@ use crate::{
     ledger::{Ledger, ProposeError},
 };
 
-/// Maximum remembered requests that wait for a person. A remembered one is proposed only once per
-/// link; others are proposed again.
+/// The maximum number of tracked CSRs that await manual approval. A tracked CSR is proposed only
+/// once per connection; others are proposed again.
 const WAITING_MAX: usize = 1_000;
 
-/// How often held requests are checked. They wait for time to pass, for their machines and for
-/// their tokens.
+/// The interval between checks of held CSRs, which wait for a grace period, their machine or the
+/// deletion of their token.
 const HELD_LOOK: Duration = Duration::from_millis(500);
 
-/// After a token has been gone for this long, no API server still has it cached.
+/// The time after a token's deletion at which no API server still has it cached.
 const FORGOTTEN: Duration = Duration::from_millis(limits::TOKEN_FORGOTTEN_MS);
 
-/// Decides on requests until an error occurs. Cancels `listed` after the first list.
+/// Watches CSRs and approves or denies them until an error occurs. Cancels `listed` after the first
+/// list.
 pub(super) async fn watch(
     client: Client,
     ledger: &Ledger,
@@ -78,16 +79,16 @@ struct Requests<'a> {
     nodes: &'a Api<Node>,
     ledger: &'a Ledger,
     cluster: &'a ClusterId,
-    /// Requests that a person has to decide upon, by uid.
+    /// The UIDs of CSRs that await manual approval.
     waiting: BTreeSet<String>,
-    /// Requests that are held, by uid: one for each machine that joins, and each printed line.
+    /// The held CSRs by UID: one for each joining machine and each join command.
     held: BTreeMap<String, HeldRequest>,
-    /// Since when each request's token is known to be gone, by uid. Uses the monotonic clock,
-    /// because the servers' wall clocks may differ.
+    /// The time at which each CSR's token was first seen to be deleted, by UID. Uses the monotonic
+    /// clock, because the servers' wall clocks may differ.
     fading: BTreeMap<String, Instant>,
 }
 
-/// A held request as it was looked at last.
+/// The last observed version of a held CSR.
 #[derive(Clone)]
 struct HeldRequest {
     request: CertificateSigningRequest,
@@ -134,17 +135,17 @@ impl Requests<'_> {
     }
 }
 
-/// When a request is looked at.
+/// The pass in which a CSR is evaluated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     Any,
-    /// After all other existing requests, once nobody can have made another with the same token.
+    /// After all other existing CSRs, once the token can no longer be used to create another.
     Last,
 }
 
 impl Requests<'_> {
-    /// Decides requests that have been held long enough. It first lists and decides all others,
-    /// because the watch may not yet have delivered a second request with the same token.
+    /// Decides the CSRs that have been held long enough. First lists and decides all other CSRs,
+    /// because the watch may not yet have delivered a second CSR with the same token.
     async fn settle_ripe(&mut self, ripe: BTreeSet<String>) -> Result<(), Trouble> {
         let all = Watcher::new(self.api.clone().into_client()).list().await?;
         let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
@@ -159,8 +160,8 @@ impl Requests<'_> {
         Ok(())
     }
 
-    /// Holds a request. The limit is checked here too, because a watch can deliver more than a list
-    /// may have.
+    /// Holds a CSR for a later decision. Also enforces `LISTED_MAX`, because a watch can deliver
+    /// more objects than a list may contain.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), Trouble> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many(self.api.resource_url())) } else { Ok(()) }
@@ -195,14 +196,14 @@ impl Requests<'_> {
         }
         self.held.remove(&uid);
         let first_look = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
-        // Requests that are ignored or already waiting do not go through the log.
+        // Requests that are ignored or already waiting are not proposed to the Raft log.
         if self.waiting.contains(&uid) || first_look == CsrDecision::Ignore {
             return Ok(());
         }
         let (cluster, name, digest) = (self.cluster.clone(), request.name_any(), claim::digest(&request));
         let decide = DecideCsr { cluster, uid: uid.clone(), name, digest, claim: claim.clone() };
         let decided = self.ledger.propose(decide).await;
-        // A request that the state refuses must not block the others.
+        // A rejected proposal for one request must not block the others.
         if let Err(ProposeError::Refused(why)) = &decided {
             tracing::warn!(request = ?request.name_any(), err = %why, "a certificate request is left alone");
             return Ok(());
@@ -224,7 +225,7 @@ impl Requests<'_> {
     }
 }
 
-/// Whether the request was already approved or denied, or its signer has failed.
+/// Checks whether the CSR was already approved or denied, or its signer has failed.
 fn is_settled(request: &CertificateSigningRequest) -> bool {
     let status = request.status.as_ref();
     status.is_some_and(|status| {
@@ -232,8 +233,8 @@ fn is_settled(request: &CertificateSigningRequest) -> bool {
     })
 }
 
-/// Writes the verdict to the cluster. A conflict is ignored: the request has changed, and the watch
-/// will deliver it again.
+/// Writes the Approved or Denied condition to a CSR. A conflict is ignored, because the watch will
+/// deliver the changed CSR again.
 async fn conclude(
     api: &Api<CertificateSigningRequest>,
     mut request: CertificateSigningRequest,

@@ -1,5 +1,5 @@
-//! Installs the RBAC of Muster's bootstrap groups and of the link itself. A link that uses a
-//! kubeconfig has the rights of that kubeconfig's user instead.
+//! Installs the RBAC for Muster's bootstrap groups and for the link itself. A link that uses a
+//! kubeconfig has the permissions of that kubeconfig's user instead.
 
 use std::time::Duration;
 
@@ -22,33 +22,35 @@ use super::{
 };
 use crate::operations::Server;
 
-/// An API server learns of new bindings by a watch. The link polls this often, and so many times.
+/// The polling interval and number of attempts while waiting for new bindings to take effect. An
+/// API server receives them asynchronously through a watch.
 const PROPAGATION: (Duration, usize) = (Duration::from_millis(100), 50);
 
-/// The field manager for server-side apply.
+/// The query parameters that set the field manager for server-side apply.
 const OWNER: &str = "fieldManager=muster&force=true";
 
-/// The bindings of such a cluster's groups.
+/// Returns the RBAC objects for the cluster's bootstrap groups.
 ///
 /// # Errors
-/// If the cluster's name makes no group.
+/// Returns an error if the cluster's name is not valid in a group name.
 fn wanted(cluster: &Cluster) -> Result<Vec<Value>, Trouble> {
     rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), cluster.spec.csr_approval())
         .map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))
 }
 
-/// Returns whether the cluster has admission policies, which confine the link's writes to Secrets.
+/// Checks whether the cluster's version supports the admission policies that restrict the link's
+/// writes to Secrets.
 pub(super) fn has_policies(cluster: &Cluster) -> bool {
     KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|version| link_rbac::is_possible(&version))
 }
 
-/// Checks that the API server can read from etcd, and that the link has its basic rights.
+/// Checks that the API server can read from etcd, and that the link has its basic permissions.
 pub(super) async fn check(client: &Client) -> Result<(), Trouble> {
     find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
 }
 
-/// Applies all of Muster's RBAC as an administrator, and removes kubeadm's bindings that the cluster
-/// file excludes. Returns when the rights of `link` are effective.
+/// Applies all of Muster's RBAC as an administrator, and deletes the kubeadm bindings that the
+/// cluster file excludes. Then waits for the permissions of `link` to take effect.
 pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), Trouble> {
     let failing = |message: String| Trouble::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
@@ -56,7 +58,7 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     let mut objects = wanted(cluster)?;
     objects
         .extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
-    // In an imported cluster an administrator decides whether operators get rights.
+    // In an imported cluster, an administrator decides whether Muster users get access.
     let binds_operators = cluster.origin == Origin::Created && !cluster.operators_bound;
     objects.extend(binds_operators.then(operator_rbac::bindings).into_iter().flatten());
     let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
@@ -90,7 +92,7 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Tr
             continue;
         }
         match put(client, &path, &binding).await {
-            // kubeadm also creates this Role when it uploads kubeadm-certs, so a refusal is not an
+            // kubeadm also creates this Role when it uploads kubeadm-certs, so a 403 is not an
             // error.
             Err(trouble) if trouble.is_forbidden() && binding["kind"] == "Role" => {}
             outcome => outcome.map_err(|trouble| explained(trouble, cluster, &binding))?,
@@ -110,13 +112,13 @@ fn path(binding: &Value) -> String {
     }
 }
 
-/// Applies an object server-side.
+/// Applies an object with server-side apply.
 pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(), Trouble> {
     let body = Zeroizing::new(object.to_string().into_bytes());
     raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
 }
 
-/// Adds advice for the operator to an error.
+/// Adds a suggested fix to an error from applying `binding`.
 fn explained(trouble: Trouble, cluster: &Cluster, binding: &Value) -> Trouble {
     let (object, name) = (binding["metadata"]["name"].as_str().unwrap_or_default(), &cluster.spec.name);
     let apply = format!("have an administrator apply what `muster cluster rbac {name}` prints");

@@ -1,8 +1,9 @@
 //! Opens a TLS connection to an API server or an etcd member, directly or through a tunnel.
 //!
 //! The route is chosen for each connection: the direct addresses get a head start, and the first
-//! handshake to succeed wins. No address is trusted. The peer must present a certificate from the
-//! cluster's CA either way, so neither an agent nor a forwarding server can read the traffic.
+//! successful handshake wins. No address is trusted. On either route, the peer must present a
+//! certificate from the cluster's CA, so neither an agent nor a forwarding server can read the
+//! traffic.
 
 use std::time::Duration;
 
@@ -29,20 +30,21 @@ use crate::operations::Server;
 
 /// The timeout of a direct connection, including TLS.
 const DIRECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout of claiming and opening a tunnel, and again of the TLS handshake through it.
+/// The timeout for claiming and opening a tunnel. It applies separately to the TLS handshake
+/// through the tunnel.
 const TUNNEL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the direct addresses are tried alone.
+/// The time for which only direct addresses are tried before a tunnel is also tried.
 const HEAD_START: Duration = Duration::from_millis(300);
 /// The buffer between TLS and a tunnel, in each direction.
 const BUFFER_BYTES: usize = 32 * 1024;
-/// The most addresses tried per machine. It may report hundreds, and its advertised one is among
-/// the first.
+/// The maximum number of addresses to try per machine. A machine may report hundreds, and its
+/// advertised address is among the first.
 const ADDRESSES_MAX: usize = 3;
 
 /// An address of an API server or an etcd member.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Target {
-    /// The DNS name or IP address, without brackets. The certificate must name it.
+    /// The DNS name or IP address, without brackets. The peer's certificate must be valid for it.
     pub(super) host: String,
     pub(super) port: u16,
 }
@@ -58,7 +60,7 @@ impl Target {
         text.parse().ok().as_ref().map(Self::of)
     }
 
-    /// Formats it as `HOST:PORT`.
+    /// Formats the address as `HOST:PORT`.
     pub(super) fn authority(&self) -> String {
         muster_dial::authority(&self.host, self.port)
     }
@@ -67,18 +69,18 @@ impl Target {
 /// One API server, etcd member or endpoint, with all routes to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Destination {
-    /// The name of its node; empty if that is not known.
+    /// The name of the node that hosts the destination, or empty if unknown.
     pub(super) node_name: String,
     pub(super) direct: Vec<Target>,
     pub(super) tunnel: Option<TunnelRoute>,
 }
 
-/// The route through one agent.
+/// A route through one agent's tunnel.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct TunnelRoute {
     pub(super) node: NodeId,
     pub(super) target: TunnelTarget,
-    /// The name that the certificate must have.
+    /// The name for which the peer's certificate must be valid.
     pub(super) server_name: String,
 }
 
@@ -105,18 +107,19 @@ impl Destination {
     }
 }
 
-/// What a failed connection shows, from the least to the most informative.
+/// The conclusion that can be drawn from a failed connection, ordered from least to most
+/// informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Evidence {
-    /// Nothing: the route may be at fault.
+    /// Inconclusive: the route may be at fault.
     None,
     /// The peer presented a certificate that was rejected.
     Untrusted,
-    /// The agent on the machine could not connect either.
+    /// The peer is down: even the agent on its machine could not connect.
     Down,
 }
 
-/// Why no connection was made.
+/// The error returned when a connection cannot be established.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub(super) struct ConnectError {
@@ -138,7 +141,7 @@ impl ConnectError {
         }
     }
 
-    /// Combines the errors that have the best evidence.
+    /// Merges the errors that have the most informative [`Evidence`] into one.
     pub(super) fn combine(errors: &[Self]) -> Self {
         let Some(evidence) = errors.iter().map(|error| error.evidence).max() else {
             return Self::unreachable("no address is known, and no agent is connected".to_owned());
@@ -156,7 +159,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 pub(super) struct Stream {
     pub(super) io: Box<dyn Io>,
     pub(super) is_http2: bool,
-    /// `directly to HOST:PORT` or `through the agent of NODE`.
+    /// A description of the route: `directly to HOST:PORT` or `through the agent of NODE`.
     pub(super) route: String,
 }
 
@@ -170,7 +173,8 @@ impl Stream {
 #[derive(Clone)]
 pub(super) struct Dialer {
     pub(super) tls: TlsConnector,
-    /// `None` before a cluster is imported, when there are only direct routes.
+    /// The server that provides tunnels. `None` before a cluster is imported, when only direct
+    /// routes exist.
     pub(super) server: Option<Server>,
 }
 
@@ -226,7 +230,7 @@ pub(super) async fn open_tunnel(
         loop {
             let Some(mut tunnel) = claim_tunnel(server, node).await else { return Err(OpenError::Closed) };
             match tunnel.open(target).await {
-                // The agent has replaced this call.
+                // The agent has replaced this tunnel with a new one, so claim again.
                 Err(OpenError::Closed) => {}
                 opened => return opened.map(|()| tunnel),
             }
@@ -243,7 +247,7 @@ pub(super) async fn open_tunnel(
             return Err(ConnectError::unreachable(format!("the agent of {node_name} offers no tunnel")));
         }
     };
-    // Probes open the other kinds every few seconds.
+    // Do not log the other targets: probes open them every few seconds.
     if matches!(target, TunnelTarget::ApiServer | TunnelTarget::Etcd) {
         tracing::info!(%node, to = target.as_str_name(), "opened a tunnel");
     }
@@ -252,8 +256,8 @@ pub(super) async fn open_tunnel(
     Ok(near)
 }
 
-/// Claims the node's idle tunnel from whichever voter holds it. That is the one that the agent is
-/// attached to, which the state may not show yet.
+/// Claims the node's idle tunnel from the voter that the agent is connected to. Tries all voters,
+/// because the state may not show that connection yet.
 async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
     let attached = server.ledger.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
     let voters = server.ledger.status().members.into_iter().filter(|(_, member)| member.voter);

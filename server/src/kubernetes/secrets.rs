@@ -1,5 +1,5 @@
-//! Creates, replaces and deletes Secrets by name. Nothing is read from them except the uid of one
-//! just written.
+//! Creates, replaces and deletes Secrets by name. The only field ever read is the UID of a Secret
+//! that was just written.
 
 use http::Method;
 use kube::Client;
@@ -20,19 +20,19 @@ struct Metadata {
     uid: String,
 }
 
-/// Makes the Secret, or replaces the one of that name; gives its uid.
+/// Creates or replaces the named Secret, and returns its UID.
 pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -> Result<String, Trouble> {
     let made = match call(client, Method::PUT, &one(name), body.clone()).await {
         Err(Trouble::Absent) => call(client, Method::POST, &all(), body).await,
         other => other,
     };
     let made: Result<CreatedObject, _> = serde_json::from_str(&made?);
-    // Do not pass the parse error on: it may quote the response.
+    // Do not propagate the parse error: it may quote the response.
     made.map(|made| made.metadata.uid)
         .map_err(|_| Trouble::down(LinkCondition::Failing, format!("the answer on Secret {name} can't be read")))
 }
 
-/// Deletes the Secret; one that is not there is fine.
+/// Deletes the named Secret. Succeeds if it does not exist.
 pub(super) async fn delete(client: &Client, name: &str) -> Result<(), Trouble> {
     match call(client, Method::DELETE, &one(name), Zeroizing::default()).await {
         Ok(_) | Err(Trouble::Absent) => Ok(()),
@@ -40,17 +40,17 @@ pub(super) async fn delete(client: &Client, name: &str) -> Result<(), Trouble> {
     }
 }
 
-/// Where Secrets are.
+/// Returns the API path of the Secrets collection.
 pub(super) fn all() -> String {
     format!("/api/v1/namespaces/{NAMESPACE}/secrets")
 }
 
-/// Where the Secret of that name is.
+/// Returns the API path of the named Secret.
 pub(super) fn one(name: &str) -> String {
     format!("{}/{name}", all())
 }
 
-/// Makes a call on Secrets. The response may contain one.
+/// Sends a request to the Secrets API. The response may contain secret data.
 pub(super) async fn call(
     client: &Client,
     method: Method,

@@ -1,5 +1,5 @@
-//! Reconciles the settings that `kubeadm upgrade` undoes: bindings that Muster has deleted, and
-//! add-ons that the cluster file leaves out.
+//! Reconciles the settings that `kubeadm upgrade` reverts: bindings that Muster has deleted, and
+//! add-ons that the cluster file excludes.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -28,20 +28,20 @@ use super::{
 };
 use crate::{clock::now_ms, ledger::Ledger, operations::Server};
 
-/// The interval of the check for kubeadm's bindings that approve certificates.
+/// The interval between checks for kubeadm's CSR auto-approval bindings.
 const INTERVAL: Duration = Duration::from_secs(30);
 /// The delay after a failed check.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 const KUBEADM_CONFIG: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
-/// Marks the binding that is restored right before its cluster is deleted from Muster.
+/// The annotation on the binding that is restored just before its cluster is deleted from Muster.
 const RESTORED: &str = "muster/restored";
 /// The versions of kubeadm's configuration in which an add-on cannot be disabled.
 const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];
-/// An add-on that is older than this many milliseconds is never deleted. The cluster may rely on it
-/// by now, and a person may have installed it with `kubeadm init phase addon`.
+/// The maximum age, in milliseconds, of an add-on that may be deleted. The cluster may depend on an
+/// older one, or an administrator may have installed it with `kubeadm init phase addon`.
 const JUST_MADE_MS: u64 = 3600 * 1000;
 
-/// Reconciles all settings whenever that is due, and the approval bindings every half minute.
+/// Reconciles all settings whenever they are due, and the auto-approval bindings every 30 seconds.
 pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
     let (ledger, mut next_check) = (&server.ledger, Instant::now() + INTERVAL);
     let mut watch = ledger.watch(of_cluster(id));
@@ -91,7 +91,7 @@ async fn reconcile(
     };
     tracing::warn!(cluster = %id, err = %trouble, "reconciling the settings of a cluster failed");
     tell(&server.ledger, &id, corrected.join(", ")).await?;
-    // An upgrade waits for this, and must show why.
+    // A running upgrade waits for this reconciliation, so record the error for its status.
     if cluster.maintenance.running().is_some() {
         server.ledger.propose(RecordSurvey { cluster: id, started_ms, result: Err(trouble.to_string()) }).await?;
     }
@@ -108,7 +108,8 @@ async fn check_approvals(client: &Client, ledger: &Ledger, id: &ClusterId) -> Re
     tell(ledger, id, corrected.join(", ")).await.and(outcome)
 }
 
-/// Deletes those of kubeadm's bindings that `settings` excludes, and describes each in `corrected`.
+/// Deletes the kubeadm bindings that `settings` excludes, and adds a description of each deletion
+/// to `corrected`.
 pub(super) async fn delete_bindings(
     client: &Client,
     settings: &ClusterSettings,
@@ -128,7 +129,7 @@ pub(super) async fn delete_bindings(
     Ok(())
 }
 
-/// Deletes an object, and returns a description of that.
+/// Deletes an object, and returns a description of the deletion for an event.
 async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Result<String, Trouble> {
     match raw(client, Method::DELETE, path, None).await {
         Ok(_) | Err(Trouble::Absent) => {}
@@ -138,14 +139,14 @@ async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Resul
     Ok(format!("deleted {kind} {name} (back since {})", claim::word(created(found))))
 }
 
-/// Disables the add-on in `kubeadm-config`, so that no upgrade installs it. If one has just done
-/// that, the add-on is deleted. If a person has installed it, nothing changes.
+/// Disables the add-on in `kubeadm-config`, so that upgrades do not install it. Deletes the add-on
+/// if an upgrade has just installed it. Does nothing if a user installed it.
 async fn keep_out(client: &Client, addon: Addon, upgraded: bool, corrected: &mut Vec<String>) -> Result<(), Trouble> {
     let unreadable = || Trouble::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
     let config = serde_saphyr::from_str(text(&map["data"]["ClusterConfiguration"])).ok().filter(Value::is_object);
     let mut config: Value = config.ok_or_else(unreadable)?;
-    // With the earlier versions kubeadm skips an add-on that is not there.
+    // With the earlier config versions, kubeadm skips add-ons that are not installed.
     if config[addon.field()]["disabled"] == true || WITHOUT_DISABLED.iter().any(|api| config["apiVersion"] == *api) {
         return Ok(());
     }
@@ -162,17 +163,18 @@ async fn keep_out(client: &Client, addon: Addon, upgraded: bool, corrected: &mut
     fields.insert("disabled".to_owned(), json!(true));
     config[addon.field()] = fields.into();
     map["data"]["ClusterConfiguration"] = serde_saphyr::to_string(&config).map_err(|_| unreadable())?.into();
-    // It has the resourceVersion that was read, so a concurrent change is not overwritten.
+    // The object carries the resourceVersion that was read, so a concurrent change is not
+    // overwritten.
     let body = ("application/json", Zeroizing::new(map.to_string().into_bytes()));
     raw(client, Method::PUT, &format!("{KUBEADM_CONFIG}?fieldManager=muster"), Some(body)).await?;
     corrected.push(format!("disabled {} in kubeadm-config", addon.name()));
     Ok(())
 }
 
-/// Restores the binding by which a cluster approves its kubelets' renewals itself.
+/// Restores the binding that lets the cluster auto-approve kubelet certificate renewals.
 ///
 /// # Errors
-/// A sentence on why it could not be applied.
+/// Returns a message if connecting to the cluster or applying the binding fails.
 pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), String> {
     let identity = Identity::Administrator("restoring the approval of renewals");
     let client = connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
@@ -181,7 +183,7 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
     manifests::apply(&client, &[binding]).await
 }
 
-/// Adds the event about corrected drift, unless `set_again` is empty.
+/// Records an event about corrected drift, unless `set_again` is empty.
 pub(super) async fn tell(ledger: &Ledger, id: &ClusterId, set_again: String) -> Result<(), Trouble> {
     if !set_again.is_empty() {
         ledger.propose(RecordKept { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
@@ -198,8 +200,8 @@ fn is_just_made(object: &Value, now_ms: u64) -> bool {
     made_ms.is_some_and(|made_ms| now_ms.saturating_sub(made_ms) <= JUST_MADE_MS)
 }
 
-/// Whether an upgrade has made this add-on: kubeadm made it after it had written the new version
-/// into `kubeadm-config`, and nobody has changed it.
+/// Checks whether an upgrade installed this add-on: kubeadm created it after updating
+/// `kubeadm-config`, and no user has modified it.
 fn is_of_upgrade(addon: &Value, config: &Value) -> bool {
     let is_by = |field: &Value, manager: &str| field["manager"] == manager;
     let (of_addon, of_config) =
@@ -215,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_add_on_counts_as_just_made_for_an_hour() {
+    fn addon_counts_as_new_for_one_hour() {
         let addon = json!({ "metadata": { "creationTimestamp": "1970-01-02T03:04:05Z" } });
         let made_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
         assert!(is_just_made(&addon, made_ms + JUST_MADE_MS));
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn an_add_on_is_an_upgrades_only_if_kubeadm_alone_made_it_after_the_new_configuration() {
+    fn addon_is_attributed_to_upgrade_by_manager_and_time() {
         let written = json!({ "manager": "kubeadm", "time": "2026-12-01T10:05:00Z" });
         let config = json!({ "metadata": { "managedFields": [written] } });
         let is_its = |created: &str, managers: &[&str]| {

@@ -1,6 +1,6 @@
-//! Checks that discovery tokens are signed in `cluster-info`. Without its token's signature,
-//! kubeadm waits silently for five minutes. The controller manager's bootstrap signer does the
-//! signing; this module only checks.
+//! Checks that discovery tokens are signed in `cluster-info`. If a token's signature is missing,
+//! kubeadm waits for 5 minutes without output. The controller manager's bootstrap signer creates
+//! the signatures; this module only verifies them.
 
 use std::{
     collections::BTreeMap,
@@ -24,15 +24,15 @@ use muster_state::{
 use super::{call::answer, trouble::Trouble};
 use crate::operations::Server;
 
-/// A signature is overdue after this long. The signer normally takes a fraction of a second.
+/// The time after which a signature is overdue. The signer normally takes less than a second.
 const SIGNED_WITHIN: Duration = Duration::from_secs(5);
 /// The polling interval while a signature is expected. One read covers all tokens.
 const LOOK: Duration = Duration::from_millis(300);
 /// The polling interval when all signatures are overdue.
 const LOOK_AGAIN: Duration = Duration::from_secs(5);
 
-/// Tokens whose Secret was made and whose signature has not been seen. No more than the state has
-/// tokens, which is bounded.
+/// The tokens whose Secret exists but whose signature has not appeared yet. Its size is bounded by
+/// the number of tokens in the state.
 #[derive(Default)]
 pub(super) struct Unsigned {
     waiting: BTreeMap<TokenId, Waiting>,
@@ -44,13 +44,13 @@ struct Waiting {
     made: Instant,
 }
 
-/// What `cluster-info` shows.
+/// The result of reading the `cluster-info` ConfigMap.
 enum ClusterInfoData {
-    /// Its data.
+    /// The ConfigMap's data.
     Data(BTreeMap<String, String>),
-    /// Nothing: there is none.
+    /// The ConfigMap does not exist.
     Nothing,
-    /// The link may not read it.
+    /// The link is not allowed to read the ConfigMap.
     Hidden,
 }
 
@@ -63,12 +63,12 @@ impl Unsigned {
         self.waiting.insert(id, Waiting { token, made: Instant::now() });
     }
 
-    /// Whether the token's Secret was already created and awaits its signature.
+    /// Checks whether the token's Secret was already created and awaits its signature.
     pub(super) fn has(&self, id: &TokenId) -> bool {
         self.waiting.contains_key(id)
     }
 
-    /// How long to wait before the next look; `None` if there is nothing to look for.
+    /// Returns the delay until the next check, or `None` if no token awaits a signature.
     pub(super) fn pause(&self) -> Option<Duration> {
         let youngest = self.waiting.values().map(|waiting| waiting.made).max()?;
         let pause = if youngest.elapsed() < SIGNED_WITHIN { LOOK } else { LOOK_AGAIN };
@@ -76,15 +76,15 @@ impl Unsigned {
     }
 
     /// Reads `cluster-info` if a check is due. Returns the tokens that are signed, and records
-    /// overdue ones in the log.
+    /// overdue ones in the Raft log.
     pub(super) async fn look(
         &mut self,
         client: &Client,
         server: &Server,
         cluster: &ClusterId,
     ) -> Result<Vec<TokenId>, Trouble> {
-        // Forget tokens that were ended (they get deleted) or have expired (they get created
-        // again).
+        // Drop tokens that were revoked (they will be deleted) or have expired (they will be
+        // recreated).
         let now_ms = server.ledger.now_ms();
         server.ledger.read(|state| {
             self.waiting.retain(|id, _| {
@@ -131,8 +131,8 @@ impl ClusterInfoData {
     }
 }
 
-/// Reads `cluster-info`. Forbidden is not an error: the link's rights may have been installed
-/// before it needed this one.
+/// Reads `cluster-info`. A 403 is not an error, because the link's RBAC may predate this
+/// permission.
 async fn read(client: &Client) -> Result<ClusterInfoData, Trouble> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
     match answer(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {

@@ -1,10 +1,11 @@
 //! Simulates the API servers and etcd of a cluster whose control planes are all simulated, as in
-//! `muster demo`. The real clients and controllers run against it.
+//! `muster demo`. The real clients and controllers run against the simulator.
 //!
-//! It derives its objects from the replicated state, and shows the faults that the control planes
-//! report in `Preflight::simulated_faults`: `ApiServerDown`, `EtcdNoQuorum`, `DnsDown`, `Approves`
-//! (kubeadm's approval binding is back), `Blocks=NODE` (a Pod that cannot be evicted),
-//! `Unavailable=NODE`, `NoNode=NAME` (an etcd member without a Node), `OldEtcd=…` and `Etcd=VERSION`.
+//! The simulator derives its objects from the replicated state, and injects the faults that the
+//! control planes report in `Preflight::simulated_faults`: `ApiServerDown`, `EtcdNoQuorum`,
+//! `DnsDown`, `Approves` (kubeadm's auto-approval binding exists again), `Blocks=NODE` (a Pod that
+//! cannot be evicted), `Unavailable=NODE`, `NoNode=NAME` (an etcd member without a Node),
+//! `OldEtcd=…` and `Etcd=VERSION`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,11 +34,11 @@ use crate::operations::{Server, manifests};
 
 /// The content of the simulated `cluster-info`.
 const KUBECONFIG: &str = "simulated";
-/// The least time between two batches of a watch. Each reads all nodes.
+/// The minimum interval between batches of watch events. Each batch reads all nodes.
 const WATCH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Checks whether Muster has no kubeconfig for the cluster, and only simulated control planes have
-/// joined it.
+/// Checks whether a cluster is simulated: it has no kubeconfig, and only simulated control planes
+/// have joined it.
 pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
     let mut planes = planes(state, cluster).peekable();
     cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.rehearsed)
@@ -47,13 +48,14 @@ fn planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = &'
     state.control_planes(&cluster.id).filter(|node| node.has_joined())
 }
 
-/// Returns what follows `key` in each of the faults of these control planes.
+/// Returns the text after the prefix `key` in each matching simulated fault of these control
+/// planes.
 fn faults<'a>(planes: impl IntoIterator<Item = &'a Node>, key: &'a str) -> impl Iterator<Item = &'a str> {
     let reports = planes.into_iter().flat_map(|node| &node.preflight);
     reports.flat_map(|report| report.simulated_faults.split(' ')).filter_map(move |fault| fault.strip_prefix(key))
 }
 
-/// Returns an etcd with one member on each control plane.
+/// Returns a simulated etcd report with one member per control plane.
 pub(super) fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
     let member = |name: &str, version: &str| MemberReport {
         id: hex::encode(&Sha256::digest(name)[..8]),
@@ -72,7 +74,7 @@ pub(super) fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
     EtcdReport { has_quorum, members: members.into_values().collect() }
 }
 
-/// The simulated API of one cluster. Clones share what was written to it.
+/// The simulated API of one cluster. Clones share the same objects.
 #[derive(Clone)]
 pub(super) struct Simulator(Arc<Inner>);
 
@@ -106,7 +108,8 @@ impl Simulator {
         Self(Arc::new(Inner { server: server.clone(), id: id.clone(), is_anonymous, patched, signatures, deleted }))
     }
 
-    /// Creates a client of the API server on the named control plane, or of the endpoint.
+    /// Creates a client for the API server on the named control plane, or for the endpoint if the
+    /// name is empty.
     pub(super) fn client(&self, node_name: String) -> ApiClient {
         let (simulator, node_name) = (self.clone(), Arc::new(node_name));
         let service = tower::service_fn(move |request: Request<kube::client::Body>| {
@@ -129,7 +132,7 @@ impl Simulator {
             let nothing = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
             return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { nothing() }));
         }
-        // The clock reads the state, so it cannot be asked within a read.
+        // `clock_ms` reads the state, so it must not be called inside another read.
         let now_ms = self.0.server.ledger.clock_ms();
         let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
             ["api", _] | ["apis", _, _] => self.discovery(),
@@ -193,7 +196,8 @@ impl Simulator {
         }
     }
 
-    /// Lists every kind that Muster applies, whatever its group.
+    /// Returns a discovery response that lists every kind that Muster applies, regardless of API
+    /// group.
     fn discovery(&self) -> Answer {
         let cluster = self.0.server.ledger.read(|state| state.clusters.get(&self.0.id).cloned());
         let manifests = cluster.and_then(|cluster| manifests::open(&self.0.server, &cluster).ok()).unwrap_or_default();
@@ -243,7 +247,7 @@ impl Simulator {
 
     fn list_nodes(&self, state: &State, cluster: &Cluster, query: &str) -> Answer {
         if !query.contains("includeObject") {
-            // No Node has a foreign cordon.
+            // No simulated Node is cordoned by anyone but Muster.
             let nodes = if query.contains("fieldSelector") { BTreeMap::new() } else { Self::nodes(state, cluster) };
             return list(nodes.iter().map(|(name, is_ready)| self.node(name, *is_ready)));
         }
@@ -261,7 +265,7 @@ impl Simulator {
     fn serve_node(&self, state: &State, cluster: &Cluster, name: &str, patch: Option<&Value>) -> Answer {
         let found = NodeName::parse(name).ok().and_then(|name| state.node_named(&cluster.id, &name));
         let Some(record) = found.filter(|node| node.has_joined()) else { return status(404, "not found") };
-        // The labels and taints of its pool are there from the start.
+        // A simulated Node starts with its pool's labels and taints.
         let mut node = self.node(name, true);
         let initial = record.labelling.restoring().and_then(|relabel| relabel.patch(&node));
         for patch in initial.iter().chain(patch) {

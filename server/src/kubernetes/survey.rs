@@ -1,5 +1,5 @@
-//! Reads what an import needs to know of a cluster: what kubeadm has written down there, and what
-//! runs.
+//! Collects the information needed to import a cluster: kubeadm's stored configuration and the
+//! running components.
 
 use kube::Client;
 use muster_kubeadm::{
@@ -23,22 +23,23 @@ use super::{
 };
 use crate::operations::{Server, link_identity};
 
-/// Nodes that are read. They only show who made the cluster, and its subnets.
+/// The path that lists a sample of Nodes, used only to detect the cluster's installer and subnets.
 const NODES: &str = "/api/v1/nodes?limit=20";
-/// kubeadm's label of control planes.
+/// The path that lists control plane Nodes by kubeadm's label.
 const CONTROL_PLANES: &str = "/api/v1/nodes?limit=20&labelSelector=node-role.kubernetes.io%2Fcontrol-plane";
-/// kubeadm's label of API servers.
+/// The path that lists API server Pods by kubeadm's label.
 const API_SERVERS: &str = "/api/v1/namespaces/kube-system/pods?limit=20&labelSelector=component%3Dkube-apiserver";
-/// kubeadm's label of all its static Pods.
+/// The path that lists all of kubeadm's static Pods by label.
 const STATIC_PODS: &str = "/api/v1/namespaces/kube-system/pods?limit=40&labelSelector=tier%3Dcontrol-plane";
-/// From this minor version on, the kubelets' ConfigMap has no version in its name.
+/// The first minor version in which the kubelet ConfigMap has no version in its name.
 const ONE_KUBELET_CONFIG: u32 = 24;
 
-/// Asks the cluster. Only its version and `kubeadm-config` must be answered; whatever else can't be
-/// read stays empty.
+/// Inspects a cluster for import. Only the requests for its version and `kubeadm-config` are
+/// required; anything else that cannot be read is left empty.
 ///
 /// # Errors
-/// A sentence on why its API could not be spoken to.
+/// Returns a message if the kubeconfig is invalid, a required request fails, or the kubeadm
+/// configuration cannot be parsed.
 pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
     let client = connect(kubeconfig)?;
     let failed = |trouble: Trouble| format!("{}: {trouble}{}", kubeconfig.server, advice(&trouble));
@@ -52,7 +53,8 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
     Ok(Survey { configuration, ..Box::pin(what_runs(&client, version)).await })
 }
 
-/// What usually helps if a kubeconfig that works for its owner does not work here.
+/// Returns a hint for errors that occur when a kubeconfig works for its owner but not from this
+/// server.
 const fn advice(trouble: &Trouble) -> &'static str {
     match trouble {
         Trouble::Down { condition: LinkCondition::Unreachable, .. } => {
@@ -68,7 +70,7 @@ const fn advice(trouble: &Trouble) -> &'static str {
     }
 }
 
-/// Those of kubeadm's objects that are gone.
+/// Returns the paths of required kubeadm objects that are missing from the cluster.
 async fn absent(client: &Client) -> Vec<&'static str> {
     let mut absent = Vec::new();
     for (path, _) in NEEDED {
@@ -121,16 +123,18 @@ async fn what_runs(client: &Client, version: String) -> Survey {
     }
 }
 
-/// Checks that the cluster's own configuration names `endpoint` as its endpoint.
+/// Checks that `kubeadm-config` and `cluster-info` both specify `endpoint` as the cluster's
+/// endpoint.
 ///
 /// # Errors
-/// A sentence: what it says instead, or why it could not be asked.
+/// Returns a message if either ConfigMap has a different endpoint or cannot be read.
 pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
     let access = Access::new(server, cluster, Identity::Routine).map_err(|trouble| trouble.to_string())?;
     if matches!(access, Access::Simulated(_)) {
         return Ok(());
     }
-    // Not the old endpoint, which may be gone. Control planes serve where the new one is firewalled.
+    // Skip the old endpoint, which may be gone. Fall back to the control planes if the new one is
+    // firewalled.
     let mut destinations = server.ledger.read(|state| access::destinations(state, cluster));
     destinations.retain(|destination| !destination.node_name.is_empty());
     destinations.insert(0, Destination::at(Target::of(endpoint)));
@@ -161,7 +165,7 @@ async fn configuration(client: &Client) -> Result<String, Trouble> {
     entry(client, CONFIG_MAP, KEY).await
 }
 
-/// An entry of a ConfigMap in `kube-system`.
+/// Returns one entry of a ConfigMap in `kube-system`.
 async fn entry(client: &Client, name: &str, key: &str) -> Result<String, Trouble> {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
     object(client, &path).await?["data"][key].as_str().map(str::to_owned).ok_or(Trouble::Absent)

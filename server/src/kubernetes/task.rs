@@ -14,31 +14,33 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::{etcd, health, link, nodes::NodeCache};
 use crate::operations::Server;
 
-/// The polling interval, in addition to changes: a server may get its keys after it became leader.
+/// The polling interval. Watching state changes is not enough, because a server may receive its
+/// keys after becoming leader.
 const TICK: Duration = Duration::from_secs(5);
-/// After the fleet has had no leader for this long, the recorded conditions are out of date.
+/// The time without a Raft leader after which the recorded cluster conditions are stale.
 const STALE_AFTER: Duration = Duration::from_secs(20);
-/// For how many seconds in a row a leader must be known before it counts. After a restart, Raft
-/// names the last leader until the election timeout, even if that one is down.
+/// The number of consecutive seconds for which a leader must be known before it counts. After a
+/// restart, Raft reports the last leader until the election timeout, even if that leader is down.
 const LEADER_KNOWN_S: u32 = 5;
 
-/// What the three parts of a cluster's task share.
+/// The state shared by a cluster's link, health and etcd tasks.
 pub(super) struct Shared {
     pub(super) server: Server,
     pub(super) id: ClusterId,
     /// The link's client while it is connected.
     pub(super) client: std::sync::Arc<Mutex<Option<Client>>>,
     pub(super) nodes: Mutex<NodeCache>,
-    /// A probe was refused with 403, so the link should install its RBAC again.
+    /// Set when a probe is rejected with 403, so that the link reinstalls its RBAC.
     pub(super) lacks_rights: AtomicBool,
-    /// The quota in the flags of each etcd member's Pod, in bytes, by node name.
+    /// The `--quota-backend-bytes` value of each etcd member's Pod, by node name.
     pub(super) etcd_quotas: Mutex<BTreeMap<String, u64>>,
     pub(super) recorder: tokio::sync::Mutex<health::Recorder>,
 }
 
-/// Runs the tasks in each term in which this server leads.
+/// Runs the per-cluster tasks whenever this server is the Raft leader.
 pub async fn run(server: Server) {
-    // When this server last knew of a leader, which was observing the clusters.
+    // The last time at which this server knew of a leader, and so the clusters were being
+    // monitored.
     let had_leader = Mutex::new(None::<Instant>);
     let follow = async {
         let mut known_s = 0_u32;
@@ -61,7 +63,7 @@ pub async fn run(server: Server) {
     }
 }
 
-/// Keeps one task per cluster. It is dropped at the end of the term, and all tasks with it.
+/// Runs one task per cluster. Dropping this future at the end of the term aborts all tasks.
 async fn run_term(server: Server, is_stale: bool) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_)));
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());

@@ -1,5 +1,5 @@
-//! Links against an API server double that speaks real TLS, and against real Kubernetes where there
-//! is one.
+//! Tests the link against a fake API server with real TLS, and against real Kubernetes where
+//! available.
 
 mod comparing;
 mod conditions;
@@ -31,7 +31,7 @@ use muster_state::record::LinkCondition;
 use double::Double;
 use world::{World, mk_pki};
 
-/// Starts a cluster at a double, and waits until the link is connected.
+/// Starts a fake API server and a Muster server, and waits until the link is connected.
 async fn start() -> (Double, World) {
     let pki = mk_pki();
     let double = Double::start(&pki).await;

@@ -1,5 +1,5 @@
-//! Manages the Secrets of bootstrap tokens: creates one when its node is ready for it, and deletes
-//! it when the node has joined. Muster never reads a Secret; it knows its own by name.
+//! Manages bootstrap token Secrets: creates each one when its node is ready to join, and deletes it
+//! after the node has joined. Muster never reads a Secret; it identifies its own by name.
 
 use std::{
     convert::Infallible,
@@ -23,12 +23,13 @@ use crate::operations::{
     token_object::{self, TokenObject},
 };
 
-/// Maximum tokens per round, so that the first nodes can proceed while more are created.
+/// The maximum number of tokens per round, so that the first nodes can proceed while more tokens
+/// are created.
 const ROUND: usize = 64;
-/// The polling interval, in addition to changes.
+/// The polling interval, used in addition to watching state changes.
 const TICK: Duration = Duration::from_secs(5);
 
-/// Makes and deletes tokens until something goes wrong.
+/// Creates, renews and deletes bootstrap token Secrets until an error occurs.
 pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
     let (mut watch, mut unsigned) = (server.ledger.watch(|_| true), Unsigned::default());
     let mut looked = Instant::now();
@@ -52,14 +53,14 @@ pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -
     }
 }
 
-/// Some tokens of the cluster whose Secrets are to be made.
+/// Returns up to `ROUND` tokens whose Secrets must be created and that match `also`.
 fn to_make(state: &State, cluster: &ClusterId, now_ms: u64, also: impl Fn(&TokenId) -> bool) -> Vec<TokenId> {
     let cluster = state.clusters.get(cluster).into_iter();
     let tokens = cluster.flat_map(|cluster| state.tokens_to_make(cluster, now_ms));
     tokens.filter(|id| also(id)).take(ROUND).cloned().collect()
 }
 
-/// Checks again whether Node names that were taken are still taken.
+/// Rechecks whether the Node names that blocked a join are still taken.
 async fn look_again(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), Trouble> {
     let now_ms = server.ledger.now_ms();
     let taken = |state: &State| {
@@ -76,7 +77,7 @@ fn holders(state: &State, tokens: &[TokenId]) -> Vec<NodeId> {
     tokens.iter().filter_map(|token| holder(state, token)).map(|node| node.id.clone()).collect()
 }
 
-/// The node that the token is for.
+/// Returns the node for which the token was issued.
 fn holder<'a>(state: &'a State, token: &TokenId) -> Option<&'a Node> {
     state.nodes.get(state.bootstrap_tokens.get(token)?.purpose.node()?)
 }
@@ -88,14 +89,14 @@ async fn note(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: Toke
     Ok(())
 }
 
-/// Records in the log how a token's Secret differs from its record.
+/// Records in the Raft log that a token's Secret has drifted from the state.
 async fn differ(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), Trouble> {
     let tokens = [(id.clone(), Some(word))].into();
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
-/// Creates one round of Secrets. A token is recorded as present at once, or after its signature if
-/// it needs one.
+/// Creates one batch of token Secrets and returns their number. A token is recorded as present
+/// immediately, or once it is signed if it needs a signature.
 async fn make(
     client: &Client,
     server: &Server,
@@ -117,12 +118,12 @@ async fn make(
     let (mut made, mut present) = (0, Vec::new());
     let mut outcome = Ok(());
     for id in &tokens {
-        // One that was ended meanwhile is not made.
+        // Skip a token that was revoked in the meantime.
         let object = object(server, cluster, id, |token| token.state == BootstrapTokenState::Minted)?;
         let Some(object) = object else { continue };
         outcome = put(client, id, object.secret.to_body()).await;
         if outcome == Err(Trouble::Conflict) {
-            // A Secret of that name exists and is not Muster's, so it is left alone.
+            // A Secret with this name exists and does not belong to Muster, so it is not modified.
             outcome = differ(server, cluster, id, TokenDifference::Foreign).await;
             continue;
         }
@@ -167,7 +168,8 @@ async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<
     outcome.map(|()| renewed.len())
 }
 
-/// The Secret of a token as the log has it now, its end included; `None` if it is not due any more.
+/// Renders a token's Secret, including its expiry, from the current state. Returns `None` if the
+/// token no longer matches `is_due`.
 fn object(
     server: &Server,
     cluster: &ClusterId,
@@ -182,8 +184,8 @@ fn object(
     object.map_err(|err| Trouble::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
 }
 
-/// Creates the Secret. An existing one is assumed to be from an earlier attempt, and is replaced.
-/// If the cluster refuses that, it is not Muster's, and the result is a conflict.
+/// Creates a token's Secret, replacing an existing one from an earlier attempt. Returns a conflict
+/// if the cluster rejects the replacement, which means that the Secret does not belong to Muster.
 async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
     match call(client, Method::POST, &secrets::all(), body.clone()).await {
         Err(Trouble::Conflict) => match call(client, Method::PUT, &one(id), body).await {
@@ -204,7 +206,7 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
     let mut outcome = Ok(());
     for id in &tokens {
         outcome = match call(client, Method::DELETE, &one(id), Zeroizing::default()).await {
-            // Already gone, or the Secret of that name is not Muster's.
+            // The Secret is already deleted, or does not belong to Muster.
             Err(Trouble::Absent | Trouble::Rejected(_)) => Ok(()),
             other => other,
         };
@@ -217,12 +219,12 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
     outcome.map(|()| gone.len())
 }
 
-/// Where its Secret is.
+/// Returns the API path of a token's Secret.
 pub(super) fn one(id: &TokenId) -> String {
     secrets::one(&object_name(id.as_str()))
 }
 
-/// Makes a call and discards the response, which contains the token.
+/// Sends a request and discards the response, which contains the token.
 pub(super) async fn call(client: &Client, method: Method, path: &str, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
     secrets::call(client, method, path, body).await.map(drop)
 }

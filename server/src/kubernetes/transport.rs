@@ -47,7 +47,7 @@ use super::{
 };
 use crate::operations::{Server, link_identity::LinkCredential};
 
-/// An unused connection is closed after this time.
+/// The time after which an idle connection is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Trust anchors and credentials for a cluster's API servers.
@@ -57,20 +57,21 @@ pub(super) struct Transport {
     bearer: Option<HeaderValue>,
 }
 
-/// A client of one destination. Its connections close when the last clone of `client` is dropped,
+/// A client for one destination. Its connections close when the last clone of `client` is dropped,
 /// which also ends their watches.
 #[derive(Clone)]
 pub(super) struct ApiClient {
     pub(super) client: Client,
-    /// The route of the newest connection.
+    /// A description of the route used by the most recent connection.
     pub(super) route: Arc<Mutex<String>>,
 }
 
 impl Transport {
-    /// Creates a transport, which is anonymous without `credential` and direct without `server`.
+    /// Creates a transport. Requests are anonymous without `credential`, and use only direct routes
+    /// without `server`.
     ///
     /// # Errors
-    /// If the CA (PEM) or the credential cannot be parsed.
+    /// Returns an error if the PEM CA certificate or the credential cannot be parsed.
     pub(super) fn new(
         server: Option<Server>,
         authority: &str,
@@ -86,10 +87,10 @@ impl Transport {
         Ok(Self { dialer: Dialer { tls: TlsConnector::from(Arc::new(tls)), server }, bearer })
     }
 
-    /// Creates a client, which connects at its first request.
+    /// Creates a client that connects on its first request.
     ///
     /// # Errors
-    /// If the destination's address is not valid in a URL.
+    /// Returns an error if the destination's address is not valid in a URL.
     pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, Trouble> {
         let host = destination.direct.first().map_or_else(|| "kubernetes".to_owned(), |target| target.authority());
         let base: Uri = format!("https://{host}").parse().map_err(|_| unusable("the endpoint"))?;
@@ -127,7 +128,8 @@ fn unusable(what: &str) -> Trouble {
     Trouble::down(LinkCondition::Failing, format!("{what} can't be used"))
 }
 
-/// The `Authorization` header for a token. It is sent only to a server that TLS has verified.
+/// Builds the `Authorization` header for a bearer token. It is sent only to a server that TLS has
+/// verified.
 fn bearer(shown: Option<&LinkCredential>) -> Result<Option<HeaderValue>, InvalidHeaderValue> {
     let Some(LinkCredential::Token(token)) = shown else { return Ok(None) };
     let text = Zeroizing::new(format!("Bearer {}", token.expose()));
@@ -136,8 +138,8 @@ fn bearer(shown: Option<&LinkCredential>) -> Result<Option<HeaderValue>, Invalid
     Ok(Some(value))
 }
 
-/// TLS with a cluster's own authority as the only anchor, mutual if there is an identity; `None` if
-/// either can't be read. The key is wiped.
+/// Builds a TLS configuration that trusts only the PEM CA `authority`, with client authentication
+/// if `identity` is given. Returns `None` if either cannot be parsed. Zeroizes the identity's key.
 pub(super) fn tls(authority: &str, identity: Option<TlsIdentity>, protocols: &[&[u8]]) -> Option<ClientConfig> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(authority.as_bytes()) {
@@ -161,7 +163,7 @@ pub(super) fn tls(authority: &str, identity: Option<TlsIdentity>, protocols: &[&
     Some(config)
 }
 
-/// A connection for hyper that fails once its client is gone.
+/// A connection for hyper whose reads fail once its client is dropped.
 struct Socket {
     stream: Stream,
     closed: Pin<Box<WaitForCancellationFutureOwned>>,

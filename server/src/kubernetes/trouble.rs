@@ -1,4 +1,4 @@
-//! The errors of a link, and whether it may be retried at once.
+//! The error type for Kubernetes API requests and for the link.
 
 use std::{error::Error, time::Duration};
 
@@ -10,15 +10,15 @@ use super::{
 };
 use crate::ledger::ProposeError;
 
-/// Why a link has ended.
+/// An error from a Kubernetes API request or from the link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Trouble {
-    /// The link is down. This is recorded in the cluster's record.
+    /// The link is down. The condition is stored in the cluster's record.
     #[error("{condition:?}: {message}")]
     Down {
         /// The kind of failure.
         condition: LinkCondition,
-        /// The details.
+        /// A description of the failure.
         message: String,
         /// The API server's `Retry-After`, if any.
         wait: Option<Duration>,
@@ -26,39 +26,40 @@ pub(super) enum Trouble {
     /// The agent of a control plane could not connect to its own API server or to the endpoint.
     #[error("{0}")]
     NotServing(String),
-    /// The resource version has expired (410): list again.
+    /// The resourceVersion has expired (410), so the objects must be listed again.
     #[error("watch expired: resourceVersion too old")]
     Expired,
-    /// Somebody else has changed the object meanwhile (409).
+    /// The object was modified concurrently or already exists (409).
     #[error("the object has changed meanwhile")]
     Conflict,
-    /// There is no such object (404).
+    /// The object does not exist (404).
     #[error("there is no such object")]
     Absent,
     /// The API server rejected the request as invalid (400, 422).
     #[error("the API server finds fault with what was sent: {0}")]
     Rejected(String),
-    /// The certificate runs out soon: connect anew.
+    /// The link must reconnect immediately, for example because its certificate is about to expire.
     #[error("the link is renewed")]
     Renewal,
-    /// A command could not be committed: this server no longer leads, or there is no majority.
+    /// A command could not be committed, for example because this server lost leadership or there
+    /// is no quorum.
     #[error("the log did not take a decision: {0}")]
     Undecided(String),
 }
 
 impl Trouble {
-    /// A `Down` error. The message may come from the cluster, so it is clipped to the length that a
-    /// record holds.
+    /// Creates a `Down` error. The message may come from the cluster, so it is truncated to fit in
+    /// a record.
     pub(super) fn down(condition: LinkCondition, message: impl AsRef<str>) -> Self {
         Self::Down { condition, message: limits::clip(message.as_ref()), wait: None }
     }
 
-    /// The API server does not let the caller do this (403).
+    /// Checks whether the API server denied the request (403).
     pub(super) fn is_forbidden(&self) -> bool {
         matches!(self, Self::Down { condition: LinkCondition::Forbidden, .. })
     }
 
-    /// Returns how a link that has ended with this error is recorded.
+    /// Returns the link condition and message to record for this error.
     pub(super) fn to_link(&self) -> (LinkCondition, String) {
         match self {
             Self::Down { condition, message, .. } => (*condition, message.clone()),
@@ -67,7 +68,7 @@ impl Trouble {
         }
     }
 
-    /// Picks the most specific of the errors of several API servers.
+    /// Returns the most specific error among those from several API servers.
     pub(super) fn combine(errors: Vec<Self>) -> Self {
         let (silent, mut answered): (Vec<_>, Vec<_>) =
             errors.into_iter().partition(|error| error.to_link().0 == LinkCondition::Unreachable);
@@ -79,7 +80,7 @@ impl Trouble {
         })
     }
 
-    /// Nothing was heard in time.
+    /// Creates the error for a request that timed out. `what` names the request.
     pub(super) fn silence(what: &str) -> Self {
         Self::down(LinkCondition::Unreachable, format!("no answer in time to: {what}"))
     }
@@ -108,7 +109,7 @@ impl From<kube::Error> for Trouble {
             kube::Error::Service(source) => of_connection(source.as_ref()),
             kube::Error::HyperError(source) => of_connection(source),
             kube::Error::ReadEvents(source) => of_connection(source),
-            // Do not pass the parse error on: it may quote the response.
+            // Do not propagate the parse error: it may quote the response.
             kube::Error::SerdeError(_) | kube::Error::FromUtf8(_) | kube::Error::LinesCodecMaxLineLengthExceeded => {
                 Self::down(LinkCondition::Failing, "an answer can't be read")
             }
@@ -160,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_has_its_word() {
+    fn http_status_maps_to_error_variant() {
         use LinkCondition::{Failing, Forbidden, Throttled, Unauthorized};
         for (code, condition) in
             [(401, Unauthorized), (403, Forbidden), (429, Throttled), (500, Failing), (503, Failing)]
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_not_repeated() {
+    fn parse_error_does_not_leak_response_content() {
         let secret = "\"canary\"";
         let err = serde_json::from_str::<u8>(secret).unwrap_err();
         assert!(err.to_string().contains("canary"));

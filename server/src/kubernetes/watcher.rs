@@ -1,5 +1,5 @@
-//! Wraps kube-runtime's watcher with the bounds that it lacks: the size and duration of a list, and
-//! a backoff between watches that end at once.
+//! Wraps kube-runtime's watcher, adding limits on the size and duration of a list, and a backoff
+//! between watches that end immediately.
 
 use std::{
     fmt::Debug,
@@ -26,16 +26,18 @@ use tower::service_fn;
 
 use super::{call::answer, pace::Pace, trouble::Trouble};
 
-/// Objects per page. A Node has about 10 KiB in JSON, and ten times that while it is parsed.
+/// The number of objects per list page. A Node is about 10 KiB of JSON, and uses 10 times that
+/// while it is parsed.
 const PAGE: u32 = 100;
-/// The most objects of one kind: four times the Nodes that Kubernetes supports.
+/// The maximum number of objects of one kind: 4 times the number of Nodes that Kubernetes supports.
 pub(super) const LISTED_MAX: usize = 20_000;
-/// The most bytes of a list: enough for that many Nodes of normal size.
+/// The maximum total size of a list, enough for `LISTED_MAX` Nodes of normal size.
 const LISTED_BYTES_MAX: usize = 200 * 1024 * 1024;
 /// The timeout for the body of one page.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The events of all objects of one kind. After an error it resumes at its last resourceVersion.
+/// A stream of events for all objects of one kind. After an error, it resumes at the last
+/// resourceVersion.
 pub(super) struct Watcher<K> {
     events: BoxStream<'static, watcher::Result<Event<K>>>,
     is_watching: Arc<AtomicBool>,
@@ -59,12 +61,12 @@ where
         Self { events: events.boxed(), is_watching, listed: 0 }
     }
 
-    /// Returns a flag that is set while a watch is open, so that no change is missed.
+    /// Returns a flag that is true while a watch is open and delivering changes.
     pub(super) fn is_watching(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.is_watching)
     }
 
-    /// Returns the next event. An expired watch leads to a new list. It is cancel safe.
+    /// Returns the next event, relisting if the watch has expired. This method is cancel safe.
     pub(super) async fn next(&mut self) -> Result<Event<K>, Trouble> {
         loop {
             let trouble = match self.events.next().await {
@@ -115,7 +117,7 @@ enum Step {
     Watch,
 }
 
-/// Sits between the watcher and the client, where it sees every request.
+/// Middleware between the watcher and the client that applies the list limits and the backoff.
 struct Guard {
     client: Client,
     is_watching: Arc<AtomicBool>,

@@ -1,5 +1,5 @@
-//! How stale the local state may be: the last time that a majority was known to follow this
-//! server's leader.
+//! Tracks how stale the local state may be, as the time since a quorum last acknowledged the
+//! leader.
 
 use std::{
     sync::Arc,
@@ -10,33 +10,33 @@ use parking_lot::Mutex;
 
 use super::{Ledger, READ_WITHIN, ReadError};
 
-/// The shorter timeout for a confirmation, used when no majority has been heard for a while.
+/// The shorter read timeout used when there has been no recent quorum contact.
 const GLANCE: Duration = Duration::from_secs(1);
 
-/// The last such moment; nothing before the first.
+/// The time of the last quorum contact, or `None` before the first.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Confirmed(Arc<Mutex<Option<Instant>>>);
 
 impl Ledger {
-    /// A majority answered the leader at that moment, and this server heard of it.
+    /// Records that a quorum acknowledged the leader at `moment`.
     pub fn note_majority(&self, moment: Instant) {
         let mut last = self.confirmed.0.lock();
         *last = last.max(Some(moment));
     }
 
-    /// How long no majority has been heard, if that is longer than a fail-over takes; otherwise
-    /// `None`. [`Duration::MAX`] if none was heard since this server started.
+    /// Returns the time since the last quorum contact if it is longer than a failover takes,
+    /// otherwise `None`. Returns [`Duration::MAX`] if there has been no contact since startup.
     #[must_use]
     pub fn unconfirmed_for(&self) -> Option<Duration> {
         let last = *self.confirmed.0.lock();
         Some(last.map_or(Duration::MAX, |last| last.elapsed())).filter(|age| *age > READ_WITHIN)
     }
 
-    /// Asks a majority to confirm that the local state is up to date. The timeout is short if no
-    /// majority has been heard for a while.
+    /// Confirms with a quorum that the local state is up to date. Uses a shorter timeout if there
+    /// has been no recent quorum contact.
     ///
     /// # Errors
-    /// [`ReadError`].
+    /// Returns a [`ReadError`] if no quorum responds in time or the server is stopping.
     pub async fn confirm(&self) -> Result<(), ReadError> {
         let within = if self.unconfirmed_for().is_some() { GLANCE } else { READ_WITHIN };
         self.read_within(within, |_| ()).await

@@ -1,30 +1,30 @@
-//! What the latest entries of the log have changed, so that a watch can go on after a break. Each
-//! server keeps its own in memory. They apply the same entries, so a revision of one is known to
-//! the others.
+//! An in-memory journal of the changes made by recent log entries, so that a watch can resume after
+//! a disconnect. Each server keeps its own. All servers apply the same entries, so a revision from
+//! one server is valid on the others.
 //!
-//! Nothing is rendered here, and nobody is woken.
+//! The journal does not render changes or notify watchers.
 
 use std::{collections::VecDeque, fmt, sync::Arc};
 
 use muster_state::Change;
 use parking_lot::Mutex;
 
-/// Changes that are kept, about 4 MiB at most: enough for ten thousand agents that all detach and
-/// attach anew.
+/// Maximum number of changes retained (about 4 MiB). Enough for 10,000 agents to disconnect and
+/// reconnect.
 const CHANGES_MAX: usize = 30_000;
 
-/// A place in the log.
+/// A position in the Raft log from which a watch can resume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Revision {
-    /// Index of an entry; 0 before the first that this journal has heard of.
+    /// Index of the log entry, or 0 for the position before this journal's first entry.
     pub(super) index: u64,
-    /// The entry's time, since a fleet that was restored uses indexes again. With index 0 it is a
-    /// random number, which no other journal knows.
+    /// The entry's timestamp, needed because a restored fleet reuses indexes. For index 0 it is a
+    /// random number unique to this journal.
     pub(super) mark: u64,
 }
 
 impl Revision {
-    /// Reads what `to_string` wrote.
+    /// Parses a revision from its `Display` form, `INDEX-MARK`.
     pub fn parse(text: &str) -> Option<Self> {
         let (index, mark) = text.split_once('-')?;
         Some(Self { index: index.parse().ok()?, mark: mark.parse().ok()? })
@@ -37,16 +37,16 @@ impl fmt::Display for Revision {
     }
 }
 
-/// The latest changes; cheap to clone. The state holds all that is in here.
+/// The most recent state changes, all of which have already been applied. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Journal(Arc<Mutex<Entries>>);
 
 struct Entries {
     /// The revision just before the first entry.
     base: Revision,
-    /// Oldest first, and none is missing.
+    /// The entries, oldest first, without gaps.
     entries: VecDeque<(Revision, Arc<[Change]>)>,
-    /// How many changes they hold together.
+    /// Total number of changes in `entries`.
     changes: usize,
 }
 
@@ -58,7 +58,7 @@ impl Default for Entries {
 }
 
 impl Journal {
-    /// Adds the next entry, and drops the oldest of too many.
+    /// Appends an entry and evicts the oldest entries beyond `CHANGES_MAX`.
     pub(super) fn add(&self, revision: Revision, changes: Arc<[Change]>) {
         let mut kept = self.0.lock();
         kept.changes += changes.len();
@@ -70,13 +70,13 @@ impl Journal {
         }
     }
 
-    /// Entries were missed: no earlier revision counts any more.
+    /// Clears the journal after entries were missed, invalidating all earlier revisions.
     pub(super) fn forget(&self) {
         *self.0.lock() = Entries::default();
     }
 
-    /// The latest revision, and what each entry after `revision` has changed; `None` in place of
-    /// those if that revision is not known here.
+    /// Returns the latest revision and the changes of each entry after `revision`. The changes are
+    /// `None` if this journal does not contain `revision`.
     pub fn since(&self, revision: Option<Revision>) -> (Revision, Option<Vec<Arc<[Change]>>>) {
         let Entries { base, entries, .. } = &*self.0.lock();
         let changes = revision.and_then(|revision| {
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revision_is_known_to_each_server_that_has_applied_that_very_entry() {
+    fn revision_is_valid_on_every_server_that_applied_it() {
         let (one, other) = (Journal::default(), Journal::default());
         let (start, first) = (one.since(None).0, add(&one, 3, 1));
         assert_eq!(entries_since(&other, first), None, "it is not that far");
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_revision_is_too_old_once_a_change_after_it_was_dropped_or_missed() {
+    fn revision_expires_when_later_change_is_evicted_or_missed() {
         let journal = Journal::default();
         let (first, second) = (add(&journal, 1, 1), add(&journal, 2, 1));
         let third = add(&journal, 3, CHANGES_MAX);

@@ -1,6 +1,6 @@
-//! Wakes only the watchers of the node that changed, or of the fleet's own records. Ten thousand
-//! streams must not wake because one node made progress, so one task receives all changes and
-//! dispatches them.
+//! Notifies only the watchers of the node that changed, or of fleet-level records. One node's
+//! progress must not wake 10,000 streams, so a single task receives all changes and dispatches
+//! them.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,31 +11,31 @@ use tokio::sync::{Notify, watch};
 
 use super::{Journal, Revision, Stopped};
 
-/// All who wait for a node.
+/// The registry of node and fleet watchers.
 #[derive(Clone, Default)]
 pub(super) struct NodeWatches {
-    // Held for map operations only, never over an await.
+    // Locked only for map operations, never across an await.
     inner: Arc<Mutex<Inner>>,
     fleet: watch::Sender<()>,
-    /// Kept by the same task, which hears of these entries anyway.
+    /// The change journal. The dispatch task maintains it, since it receives these entries anyway.
     pub(super) journal: Journal,
 }
 
 #[derive(Default)]
 struct Inner {
-    /// By node and number: a node's older stream may not be gone yet.
+    /// Watchers keyed by node and watch ID, because a node's previous stream may still be open.
     waiting: BTreeMap<(NodeId, u64), Arc<Notify>>,
     last: u64,
     stopped: bool,
 }
 
 impl NodeWatches {
-    /// Whether anybody here may have to be woken for a change.
+    /// Checks whether `change` is relevant to any watcher or to the journal.
     pub(super) fn concerns(change: &Change) -> bool {
         !matches!(change, Change::Event(_) | Change::Other)
     }
 
-    /// Wakes those whom a change concerns, until the server stops.
+    /// Dispatches changes to the affected watchers until the server stops.
     pub(super) async fn run(self, mut changes: Changes<State>) {
         while let Some(update) = changes.next().await {
             match update {
@@ -45,7 +45,7 @@ impl NodeWatches {
                     self.tell(&changes);
                     self.journal.add(Revision { index, mark: stamp.now_ms }, changes.into());
                 }
-                // Changes were missed: anything may have happened.
+                // Changes were missed, so notify every watcher.
                 Update::Resync => {
                     self.journal.forget();
                     self.inner.lock().waiting.values().for_each(|woken| woken.notify_one());
@@ -67,7 +67,7 @@ impl NodeWatches {
         }
     }
 
-    /// Watches a node from now on.
+    /// Registers a watcher for future changes to `node`.
     pub(super) fn watch(&self, node: NodeId) -> NodeWatch {
         let woken = Arc::new(Notify::new());
         let mut inner = self.inner.lock();
@@ -78,7 +78,7 @@ impl NodeWatches {
         NodeWatch { watches: self.clone(), key, woken }
     }
 
-    /// Watches the fleet's own records from now on.
+    /// Registers a watcher for future changes to fleet-level records.
     pub(super) fn watch_fleet(&self) -> watch::Receiver<()> {
         self.fleet.subscribe()
     }
@@ -91,14 +91,14 @@ impl Inner {
                 let of_node = self.waiting.range((id.clone(), 0)..=(id.clone(), u64::MAX));
                 of_node.for_each(|(_, woken)| woken.notify_one());
             }
-            // Every node is told where the servers are.
+            // Every node's stream carries the server addresses.
             Change::Server(_) => self.waiting.values().for_each(|woken| woken.notify_one()),
             Change::Cluster(_) | Change::Event(_) | Change::TokenGone(_) | Change::Fleet | Change::Other => {}
         }
     }
 }
 
-/// A watch on one node.
+/// A subscription to the changes of one node.
 pub struct NodeWatch {
     watches: NodeWatches,
     key: (NodeId, u64),
@@ -106,14 +106,14 @@ pub struct NodeWatch {
 }
 
 impl NodeWatch {
-    /// Waits until the node may have changed since the last time. Several changes may be told as
-    /// one.
+    /// Waits until the node may have changed since the last call. Multiple changes may be coalesced
+    /// into one notification.
     ///
     /// # Errors
-    /// [`Stopped`].
+    /// Returns [`Stopped`] if the server is shutting down.
     pub async fn changed(&mut self) -> Result<(), Stopped> {
-        // A stopping server sets `stopped` before it wakes everybody. So check it first, in case
-        // that wake-up is already over.
+        // Shutdown sets `stopped` before it notifies watchers. Check it first, in case that
+        // notification has already been sent.
         if !self.watches.inner.lock().stopped {
             self.woken.notified().await;
         }
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_change_wakes_all_who_wait_for_that_node_and_nobody_else() {
+    async fn node_change_wakes_only_that_nodes_watchers() {
         let all = NodeWatches::default();
         let mut watches = [all.watch("a".into()), all.watch("b".into()), all.watch("b".into()), all.watch("c".into())];
         notify(&all, "b");
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_server_that_moves_wakes_everybody() {
+    async fn server_change_wakes_all_node_watchers() {
         let all = NodeWatches::default();
         let mut watches = [all.watch("a".into()), all.watch("b".into())];
         all.inner.lock().notify(&Change::Server(2));
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn changes_that_nobody_waited_for_yet_are_told_as_one() {
+    async fn pending_changes_are_coalesced() {
         let all = NodeWatches::default();
         let mut watch = all.watch("a".into());
         notify(&all, "a");
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_change_of_the_fleets_records_wakes_who_watches_those() {
+    async fn fleet_watcher_wakes_only_on_fleet_changes() {
         let all = NodeWatches::default();
         let mut fleet = all.watch_fleet();
         all.tell(&[Change::Node("a".into()), Change::Other]);
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_that_is_gone_leaves_nothing_behind() {
+    fn dropped_watch_is_unregistered() {
         let all = NodeWatches::default();
         drop((all.watch("a".into()), all.watch("a".into())));
         assert!(all.inner.lock().waiting.is_empty());

@@ -1,10 +1,10 @@
-//! Moments of a group, for tests of who decides by them.
+//! Raft status fixtures for tests.
 
 use std::collections::BTreeMap;
 
 use muster_consensus::{Member, Peer, Role, ServerId, Status};
 
-/// A member as the leader sees it.
+/// Builds a Raft member's status as seen by the leader.
 pub(crate) fn mk_member(
     id: ServerId,
     voter: bool,
@@ -15,7 +15,7 @@ pub(crate) fn mk_member(
     (id, Member { peer, voter, lag_entries, silence_ms, clock_offset_ms: None, trouble: None })
 }
 
-/// A group as its leader `id` sees it, in term 3 at index 100.
+/// Builds the Raft status of leader `id`, in term 3 at log index 100.
 pub(crate) fn mk_status(id: ServerId, members: impl IntoIterator<Item = (ServerId, Member)>) -> Status {
     Status {
         id,

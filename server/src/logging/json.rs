@@ -1,6 +1,6 @@
-//! One flat JSON object per event: `timestamp`, `level`, `target`, `message`, then the fields of
-//! the event and of the spans around it, the innermost winning, with names in lowerCamelCase as
-//! Kubernetes' own logs have them.
+//! Writes one flat JSON object per event: `timestamp`, `level`, `target`, `message`, then the
+//! fields of the event and its enclosing spans. The innermost value wins. Keys are in
+//! lowerCamelCase, as in Kubernetes' logs.
 
 use std::fmt;
 use std::io::Write as _;
@@ -48,7 +48,7 @@ where
         event.record(&mut fields);
         let mut line = serde_json::to_vec(&whole(event, fields)).unwrap_or_default();
         line.push(b'\n');
-        // Standard error is gone: there is nobody left to tell.
+        // If standard error is closed, there is nowhere to report the failure.
         let _ = self.writer.make_writer_for(event.metadata()).write_all(&line);
     }
 }
@@ -95,7 +95,7 @@ impl Visit for Fields {
     }
 }
 
-/// `raft_index` becomes `raftIndex`; what has no underscore stays.
+/// Converts a snake_case name to lowerCamelCase: `raft_index` becomes `raftIndex`.
 fn lower_camel_case(name: &str) -> String {
     let mut parts = name.split('_');
     let mut whole = parts.next().unwrap_or_default().to_owned();

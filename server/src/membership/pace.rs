@@ -1,15 +1,14 @@
-//! Who keeps up with the leader, and for how long it has.
+//! Tracks which servers are up to date with the leader, and for how long.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::{ledger::Status, operations::remove_server::ANSWERS_WITHIN_MS};
 
-/// A server counts as keeping up if it lags by at most this many entries, as may be in flight on a
-/// busy leader.
+/// Maximum lag, in entries, of an up-to-date server. That many may be in flight on a busy leader.
 const LAG_MAX: u64 = 256;
 
-/// Since when each server has kept up. It starts empty in each leader's term.
+/// The time since which each server has been up to date. It starts empty in each leader's term.
 #[derive(Debug, Default)]
 pub struct Pace {
     since: BTreeMap<u64, Duration>,
@@ -17,7 +16,7 @@ pub struct Pace {
 
 impl Pace {
     /// Records the group's status at `now`, which is read from any monotonic clock. A server that
-    /// lags or is silent even once starts again from zero.
+    /// lags or is unresponsive even once starts again from zero.
     pub fn observe(&mut self, status: &Status, now: Duration) {
         let keeps_up = |id: &u64| {
             status.members.get(id).is_some_and(|member| {
@@ -31,7 +30,7 @@ impl Pace {
         }
     }
 
-    /// Servers that have kept up for at least that long.
+    /// Returns the servers that have been up to date for at least `wanted`.
     pub fn kept_up_for(&self, wanted: Duration, now: Duration) -> BTreeSet<u64> {
         let long_enough = |since: &Duration| now.saturating_sub(*since) >= wanted;
         self.since.iter().filter(|(_, since)| long_enough(since)).map(|(id, _)| *id).collect()
@@ -55,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_has_kept_up_once_every_look_for_the_stated_time_found_it_close() {
+    fn server_is_caught_up_after_continuous_low_lag() {
         let mut pace = Pace::default();
         for second in 0..10 {
             assert!(!look(&mut pace, second, Some(LAG_MAX), Some(100)), "{second}");
@@ -64,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn one_look_that_finds_it_behind_or_silent_begins_again() {
+    fn single_lagging_or_silent_sample_resets_timer() {
         for (lag, silence) in
             [(Some(LAG_MAX + 1), Some(100)), (None, Some(100)), (Some(0), Some(9_000)), (Some(0), None)]
         {
@@ -78,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_left_and_came_back_begins_again() {
+    fn rejoined_server_restarts_timer() {
         let mut pace = Pace::default();
         look(&mut pace, 0, Some(0), Some(0));
         pace.observe(&mk_status(1, []), at(5));

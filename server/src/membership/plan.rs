@@ -1,5 +1,5 @@
-//! Pure planning: from what the state wants and what the group is, to what the leader should do
-//! next. A plan holds at most one change of the group; after it is made, one plans again.
+//! Computes the leader's next steps from the desired and the actual membership, without side
+//! effects. A plan holds at most one membership change; after applying it, the caller plans again.
 
 use std::collections::BTreeSet;
 
@@ -13,33 +13,33 @@ use crate::{
     operations::{remove_server::ANSWERS_WITHIN_MS, transfer_leader},
 };
 
-/// One thing to do.
+/// One reconciliation step for the Raft membership or the data keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Complete a change of voters that an earlier leader began.
     FinishJoint,
-    /// Step down for another voter, since this server has to leave.
+    /// Transfer leadership to another voter, because this server is being removed.
     HandOver {
-        /// Id of the voter that is to lead.
+        /// The id of the voter that is to become the leader.
         to: u64,
     },
-    /// Take a server into the group, as a learner.
+    /// Add a server to the group as a learner.
     AddLearner {
-        /// Id of the server.
+        /// The server's id.
         server: u64,
-        /// `host:port` of its peer listener.
+        /// The `host:port` of the server's peer listener.
         address: String,
     },
     /// Update a member's address.
     SetAddress {
-        /// Id of the server.
+        /// The server's id.
         server: u64,
-        /// `host:port` of its peer listener.
+        /// The `host:port` of the server's peer listener.
         address: String,
     },
-    /// Make exactly these voters.
+    /// Replace the set of voters with these servers.
     ChangeVoters(BTreeSet<u64>),
-    /// Take a server that does not vote out of the group.
+    /// Remove a learner from the group.
     RemoveMember(u64),
     /// Give a server the data keys of all epochs.
     HandDataKeys(u64),
@@ -47,27 +47,27 @@ pub enum Step {
     StartEpoch,
     /// Re-encrypt secrets of older epochs with the current data key.
     ResealSecrets,
-    /// Forget an older data key, with which nothing is sealed any more.
+    /// Delete an old data key that no secret is sealed with any more.
     EndEpoch(u32),
 }
 
-/// What the planner may look at.
+/// The inputs of the membership planner.
 #[derive(Clone, Copy, Debug)]
 pub struct View<'a> {
-    /// The replicated truth.
+    /// The replicated state, which holds the desired membership.
     pub state: &'a State,
-    /// The group as this server sees it.
+    /// This server's Raft status, which holds the actual membership.
     pub status: &'a Status,
-    /// Learners that have kept up for as long as it takes to be trusted with a vote.
+    /// Learners that have been up to date long enough to be promoted.
     pub kept_up: &'a BTreeSet<u64>,
     /// Servers that were seen to present a voter's certificate. Without one, lagging servers would
     /// not accept them as voters.
     pub certified: &'a BTreeSet<u64>,
-    /// This server has the data keys.
+    /// Whether this server has the data keys.
     pub has_keys: bool,
 }
 
-/// All that should be done now, in order. Nothing on a server that does not lead.
+/// Returns the steps to perform now, in order. Returns no steps if this server is not the leader.
 pub fn plan(view: View<'_>) -> Vec<Step> {
     if view.status.role != Role::Leader {
         return Vec::new();
@@ -77,8 +77,8 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
 
-/// Learners that are ready for promotion but have not been seen with a voter's certificate yet,
-/// with their addresses.
+/// Returns the ids and addresses of learners that are ready for promotion but have not yet been
+/// seen with a voter's certificate.
 #[must_use]
 pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
@@ -87,8 +87,8 @@ pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
 }
 
 impl View<'_> {
-    /// The next membership change. Removals come before additions, so that a removed server stops
-    /// receiving the log as early as possible.
+    /// Returns the next membership change. Removals come before additions, so that a removed server
+    /// stops receiving the log as early as possible.
     fn change(self) -> Option<Step> {
         if self.status.joint {
             return Some(Step::FinishJoint);
@@ -99,7 +99,8 @@ impl View<'_> {
     fn departure(self) -> Option<Step> {
         let leaving: Vec<u64> = self.status.members.keys().copied().filter(|id| self.is_leaving(*id)).collect();
         if leaving.contains(&self.status.id) {
-            // A leader cannot remove itself, so it hands over and the next leader removes it.
+            // A leader cannot remove itself, so it transfers leadership and the next leader removes
+            // it.
             return self.successor().map(|to| Step::HandOver { to });
         }
         leaving.into_iter().find_map(|id| self.depart(id))
@@ -118,7 +119,7 @@ impl View<'_> {
         transfer_leader::best(self.status, |id| !self.is_leaving(id))
     }
 
-    /// Updates the address of a member that registered a new one at its start.
+    /// Plans an address update for a member that registered a new address at startup.
     fn move_house(self) -> Option<Step> {
         self.members().find_map(|(record, member)| {
             let member = member.filter(|member| member.peer.address != record.address)?;
@@ -142,7 +143,7 @@ impl View<'_> {
         may_vote.then_some(Step::ChangeVoters(voters))
     }
 
-    /// A server that is to vote, has kept up, and lacks a data key.
+    /// Returns a server that should be a voter and is up to date, but lacks a data key.
     fn data_keys(self) -> Option<u64> {
         let wanted = self.members().filter(|(record, _)| record.standing == ServerStanding::Voter);
         let trusted = |id: u64| self.kept_up.contains(&id) || self.votes(id);
@@ -153,16 +154,16 @@ impl View<'_> {
         if self.has_keys { lacking.next() } else { None }
     }
 
-    /// Whether to start a new epoch now. All removed servers must have left first, including this
-    /// leader if it was removed: they must not learn the new key.
+    /// Returns whether to start a new epoch now. All removed servers must have left first,
+    /// including this leader if it was removed: they must not learn the new key.
     fn is_epoch_next(self) -> bool {
         let is_full = self.state.fleet.as_ref().is_none_or(|fleet| fleet.epochs.len() >= limits::EPOCHS_MAX);
         let have_left = !self.status.members.keys().any(|id| self.is_leaving(*id));
         self.has_keys && have_left && !is_full && self.state.is_epoch_due() && !self.state.epoch_holders().is_empty()
     }
 
-    /// The next step in retiring the oldest data key. One step at a time, so that a new epoch that
-    /// is due can go first.
+    /// Returns the next step in retiring the oldest data key. Only one step, so that a new epoch
+    /// that is due can go first.
     fn rotation(self) -> Option<Step> {
         let fleet = self.state.fleet.as_ref().filter(|_| self.has_keys)?;
         let oldest = fleet.epochs.keys().next().copied().filter(|oldest| *oldest < fleet.epoch)?;
@@ -173,20 +174,20 @@ impl View<'_> {
         Some(Step::EndEpoch(oldest))
     }
 
-    /// The servers that should be members, in order of id, each with its Raft membership if it has
-    /// one.
+    /// Returns the servers that should be members, in order of id, each with its Raft membership if
+    /// it has one.
     fn members(&self) -> impl Iterator<Item = (&ServerRecord, Option<&Member>)> {
         let records = self.state.servers.values().filter(|record| record.standing.is_member());
         records.map(|record| (record, self.status.members.get(&record.id)))
     }
 
-    /// Learners that are to vote.
+    /// Returns the learners that should become voters.
     fn candidates(&self) -> impl Iterator<Item = u64> {
         let wanted = self.members().filter(|(record, _)| record.standing == ServerStanding::Voter);
         wanted.filter(|(_, member)| member.is_some_and(|member| !member.voter)).map(|(record, _)| record.id)
     }
 
-    /// Of these, who has kept up and holds the data keys.
+    /// Returns the promotion candidates that are up to date and hold the data keys.
     fn trusted(&self) -> impl Iterator<Item = u64> {
         self.candidates().filter(|id| self.kept_up.contains(id) && self.state.holds_data_keys(*id))
     }
@@ -195,8 +196,8 @@ impl View<'_> {
         self.status.members.get(&id).is_some_and(|member| member.voter)
     }
 
-    /// Whether the server was removed; its record may already be gone. The founder also has no
-    /// record until it registers, but it has a data key.
+    /// Returns whether the server was removed; its record may already be gone. The fleet's first
+    /// server also has no record until it registers, but it has a data key.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
             Some(record) => record.standing.is_removed(),

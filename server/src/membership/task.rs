@@ -1,5 +1,5 @@
 //! Runs the membership plan on the leader: after every change to a server's record, and several
-//! times a second for changes that only Raft knows of.
+//! times a second for changes that are visible only in Raft.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -15,13 +15,14 @@ use crate::{
     operations::{OperationError, Server, hand_data_keys, reseal_secrets, start_epoch},
 };
 
-/// The polling interval. Lag and silence of servers do not show up as changes in the state.
+/// The polling interval. Servers' lag and responsiveness do not appear as changes in the state.
 const TICK: Duration = Duration::from_millis(250);
-/// Pause after a step that failed: a change that is under way, a peer that does not answer.
+/// Backoff after a failed step, for example because another change is in progress or a peer is
+/// unreachable.
 const AFTER_FAILURE: Duration = Duration::from_secs(3);
 
-/// Brings the group to what the state wants, in each term in which this server leads. A learner
-/// gets its vote after it has kept up for `promote_after`.
+/// Reconciles the Raft membership with the desired state whenever this server is the leader. A
+/// learner is promoted after it has been up to date for `promote_after`.
 pub async fn run(server: Server, promote_after: Duration) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() }, promote_after)).await;
 }
@@ -39,7 +40,7 @@ async fn lead(server: Server, promote_after: Duration) {
         let waiting =
             server.ledger.read(|state| unseen(View { state, status, kept_up, certified: &certified, has_keys }));
         for (id, address) in waiting {
-            // A server that does not answer stays uncertified.
+            // A server that does not respond stays uncertified.
             let shown = server.peers.certificate(id, &Peer { address }).await;
             if shown.is_ok_and(|shown| shown.votes) {
                 certified.insert(id);

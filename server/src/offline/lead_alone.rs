@@ -1,9 +1,9 @@
-//! `muster storage lead-alone`: after a majority is lost for good, the survivor becomes the only
-//! server of its fleet.
+//! Implements `muster storage lead-alone`, which makes a surviving server the only member of its
+//! fleet after a permanent loss of quorum (like etcd's `--force-new-cluster`).
 //!
-//! The fleet keeps its id, its keys and all certificates. The other servers are removed as by
-//! `muster server remove --force`, so they are refused if they come back, and a new data key is
-//! created that they never get.
+//! The fleet keeps its ID, keys and certificates. The other servers are removed as by `muster
+//! server remove --force`, so they are rejected if they return. A new data key is created, which
+//! they never receive.
 
 use std::fmt::Write as _;
 
@@ -17,10 +17,11 @@ use muster_state::{CommandEnvelope, Stamp, State, command::RemoveServer, record:
 use super::survivor::Survivor;
 use crate::clock::now_ms;
 
-/// Prints what would be lost, and proceeds if `--yes` was given.
+/// Prints what would be lost, and removes the other servers if `--yes` was given.
 ///
 /// # Errors
-/// Those of [`Survivor::open`]; a [`Failure`] if it was not confirmed, and then nothing is changed.
+/// Returns the errors of [`Survivor::open`]. Without `--yes`, returns a [`Failure`] and changes
+/// nothing.
 pub(super) async fn run(args: LeadAloneArgs) -> anyhow::Result<()> {
     let survivor = Survivor::open(&args.server).await?;
     let done = lead_alone(&survivor, args.yes).await;
@@ -48,7 +49,7 @@ async fn lead_alone(survivor: &Survivor, confirmed: bool) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// All member servers other than this one.
+/// Returns all member servers other than `id`.
 fn others(state: &State, id: u64) -> Vec<ServerRecord> {
     state.servers.values().filter(|server| server.id != id && server.standing.is_member()).cloned().collect()
 }
@@ -74,8 +75,8 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
     text
 }
 
-/// The commands that remove the other servers. They are tried on a copy of the state first, because
-/// a refusal in the log would come too late.
+/// Builds the commands that remove the other servers. They are first applied to a copy of the
+/// state, because a refusal after they are in the log would come too late.
 fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<CommandEnvelope>> {
     let mut trial = state.clone();
     let reason = format!("lost with the majority; server {id} goes on alone");

@@ -1,5 +1,5 @@
-//! `muster restore`: fills an empty data directory from a backup, so that `muster serve` continues
-//! from it.
+//! Implements `muster restore`, which populates an empty data directory from a backup for `muster
+//! serve` to start from.
 
 use std::path::Path;
 
@@ -21,16 +21,16 @@ use crate::{
     },
 };
 
-/// The number of a fleet's first server, whatever numbers the servers of the old fleet had.
+/// ID of the restored fleet's first server, regardless of the old fleet's server IDs.
 const FOUNDER: u64 = 1;
-/// What an empty file system holds anyway.
+/// The directory that a newly created file system contains.
 const LOST_AND_FOUND: &str = "lost+found";
 
-/// Restores, and says what was done and what to do next.
+/// Restores a backup into the data directory, and prints the result and the next steps.
 ///
 /// # Errors
-/// A data directory that holds something, a seal key that is not there, a backup whose secrets do
-/// not open.
+/// Fails if the data directory is not empty, the seal key is unavailable, or the backup's secrets
+/// cannot be decrypted.
 pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
     let mut config = Config::load(args.config.as_deref()).map_err(muster_cli::exit::Failure::invalid)?;
     seal_key::require_credential(&config)?;
@@ -70,20 +70,21 @@ async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
     let history = History::open(&history::directory(directory, restored.fleet.as_str()));
     history.keep_audit_records(&audit).context("the audit log")?;
     put_snapshots(config, &restored.state, &enclosed);
-    // The identity is written last, so that no server starts on a half-filled directory.
+    // Write the identity last, so that no server starts on a partially restored directory.
     let _owned = DataDirectory::open(directory)?;
     Identity::create(directory, key, MembershipStatus::Founder)?;
     Ok(restored)
 }
 
-/// Only the snapshots of etcd that the backup has are left. The server says so when it has started.
+/// Drops the records of etcd snapshots that the backup does not contain. The server reports this
+/// after it starts.
 fn forget_other_snapshots(state: &mut State, enclosed: &[Enclosed]) {
     for cluster in state.clusters.values_mut() {
         cluster.snapshots.kept.retain(|snapshot| enclosed.iter().any(|it| it.sha256 == snapshot.content.sha256));
     }
 }
 
-/// Stores the snapshots of etcd. A fleet is of use without them, so a failure is only said.
+/// Stores the backup's etcd snapshots. The fleet works without them, so failures are only logged.
 fn put_snapshots(config: &Config, state: &State, enclosed: &[Enclosed]) {
     let store = Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib);
     for cluster in state.clusters.values() {

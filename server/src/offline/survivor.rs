@@ -1,4 +1,4 @@
-//! A stopped server with its keys: what is left of a fleet that has lost its majority.
+//! Offline access to a stopped server's state and keys, for recovery after a loss of quorum.
 
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
 
@@ -25,12 +25,12 @@ pub(super) struct Survivor {
 }
 
 impl Survivor {
-    /// Opens a data directory with the seal key that belongs to it. Nobody else can use the
-    /// directory until [`Survivor::close`].
+    /// Opens a stopped server's data directory with its seal key. The directory stays locked until
+    /// [`Survivor::close`].
     ///
     /// # Errors
-    /// A server that runs, no log, the wrong seal key, or a server that never had the fleet's data
-    /// keys: a learner.
+    /// Fails if the server is running, has no Raft log, or is a learner (which has no data keys),
+    /// or if the seal key is wrong.
     pub(super) async fn open(args: &StoppedArgs) -> anyhow::Result<Self> {
         let mut config = Config::load(args.config.as_deref()).map_err(muster_cli::exit::Failure::invalid)?;
         seal_key::require_credential(&config)?;
@@ -64,7 +64,7 @@ impl Survivor {
         }
     }
 
-    /// Lets go of the data directory.
+    /// Closes the log and releases the data directory lock.
     pub(super) async fn close(self) {
         self.log.close().await;
     }

@@ -1,5 +1,5 @@
-//! Admits a new server: verifies its proof, proposes its request, and issues its certificate once
-//! an operator has approved it.
+//! Admits a new server: verifies its proof, proposes its join request, and issues its certificate
+//! once an administrator has approved it.
 
 use muster_secrets::pki::{CertificateRequest, LeafTerms};
 use muster_state::{
@@ -17,31 +17,31 @@ use super::{
 };
 use crate::peers::backend::SignError;
 
-/// What a server states of itself, as parsed from the bytes it signed.
+/// The claims of a joining server, parsed from its signed statement.
 pub struct Claims {
-    /// The nonce that it answers.
+    /// The challenge nonce that the statement responds to.
     pub nonce: Vec<u8>,
-    /// The fleet that it means.
+    /// ID of the fleet that the server wants to join.
     pub fleet: String,
-    /// PKCS#10, DER.
+    /// Certificate signing request, in PKCS#10 DER.
     pub csr_der: Vec<u8>,
-    /// HPKE public key.
+    /// The server's HPKE public key.
     pub sealing_key: Vec<u8>,
-    /// `host:port` of its peer listener.
+    /// `host:port` of the server's peer listener.
     pub address: String,
-    /// Its other listeners.
+    /// URLs of the server's other listeners.
     pub urls: ServerUrls,
-    /// Version of its program.
+    /// Version of the server's binary.
     pub version: String,
-    /// Newest version of the state that its program knows.
+    /// Newest state version that the server's binary supports.
     pub knows: Version,
 }
 
-/// Verifies a host's request to join, then redeems the token and binds its id and keys in one
-/// command. The statement must contain this stream's nonce.
+/// Verifies a server's join request, then redeems the token and binds the server's ID and keys in
+/// one command. The statement must contain this stream's `nonce`.
 ///
 /// # Errors
-/// [`SignError`].
+/// Returns a [`SignError`] if the nonce, proof or token is invalid, or the proposal fails.
 pub async fn request(
     server: &Server,
     nonce: &[u8; 32],
@@ -75,12 +75,13 @@ pub async fn request(
     requested
 }
 
-/// The certificate of an admitted server. The first one goes through the log, so that two servers
-/// signing at once return the same. After two thirds of its lifetime a new one is issued for the
-/// same key, without being recorded.
+/// Returns the certificate of an approved server. The first certificate is committed to the log, so
+/// that two servers signing concurrently return the same one. After two thirds of its lifetime, a
+/// new one is issued for the same key without being recorded.
 ///
 /// # Errors
-/// [`SignError`]; [`SignError::Unavailable`] if this server can't sign.
+/// Returns [`SignError::Unavailable`] if this server cannot sign, or another [`SignError`] if the
+/// server is unknown or not approved.
 pub async fn certificate(server: &Server, id: u64) -> Result<Certificate, SignError> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     let now_ms = server.ledger.clock_ms();

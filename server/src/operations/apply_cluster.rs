@@ -1,5 +1,5 @@
-//! Brings a cluster's record to what an operator wrote: makes it if there is none, changes what
-//! differs.
+//! Applies a cluster spec declaratively: creates the cluster's record if it is missing, and updates
+//! it otherwise.
 
 mod left_behind;
 mod running;
@@ -17,50 +17,50 @@ use super::{
 };
 use crate::ledger::ProposeError;
 
-/// What applying did, or would do.
+/// The effect of applying a spec, or the predicted effect in a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum Outcome {
-    /// There was no such cluster.
+    /// The cluster did not exist and was created.
     Created,
-    /// Something differed.
+    /// The existing cluster was updated.
     Configured,
-    /// Nothing differed.
+    /// The cluster already matched the spec.
     Unchanged,
 }
 
-/// What applying did, or would do, and to what.
+/// The result of applying a cluster spec, or of a dry run.
 #[derive(Debug)]
 pub struct Applied {
-    /// The cluster; absent where a dry run would have made it.
+    /// The cluster's ID, or `None` for a dry run that would create it.
     pub cluster: Option<ClusterId>,
-    /// Whether the cluster was made, changed or left as it was.
+    /// Whether the cluster was created, updated or unchanged.
     pub outcome: Outcome,
-    /// One line per difference.
+    /// The differences from the stored spec, one line each.
     pub changes: Vec<String>,
-    /// What an operator must know who applies them, in sentences.
+    /// Notes and warnings to show to the user.
     pub notes: Vec<String>,
 }
 
-/// What an operator wrote.
+/// A request to apply a cluster spec.
 #[derive(Debug, Default)]
 pub struct ApplyOrder {
-    /// The text.
+    /// The desired cluster spec.
     pub spec: ClusterSpec,
-    /// Tokens for nodes that it names.
+    /// Enrolment tokens for the nodes named in the spec.
     pub tokens: NodeTokens,
-    /// Run all checks, but change nothing.
+    /// Whether to run all checks without changing anything.
     pub dry_run: bool,
-    /// Apply even if that removes a pool with live tokens.
+    /// Whether to apply even if the change invalidates live tokens or evicts Pods.
     pub force: bool,
-    /// The running cluster has confirmed the spec's endpoint as its own.
+    /// Whether the running cluster has confirmed the spec's endpoint as its own.
     pub endpoint_confirmed: bool,
-    /// The operator has changed the running cluster by hand, so settings that Muster cannot roll
-    /// out are recorded instead of refused.
+    /// Whether the user has already reconfigured the running cluster by hand. Settings that Muster
+    /// cannot roll out are then recorded instead of rejected.
     pub already_applied: bool,
 }
 
-/// Applies a spec.
+/// Creates or updates the cluster described by the spec in `order`.
 pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result<Applied, OperationError> {
     let ApplyOrder { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = order;
     let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
@@ -80,7 +80,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     let mut notes = server.ledger.read(|state| left_behind::nodes(state, &cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     notes.extend(lags);
-    // After a restore, an unchanged file confirms the spec, which ends the pause.
+    // After a restore, applying an unchanged file confirms the spec and ends the pause.
     if changes.is_empty() && tokens.tokens.is_empty() && !cluster.is_paused_for(muster_state::PauseReason::Restored) {
         notes.extend(cluster_version::lag(&cluster));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
@@ -106,13 +106,13 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes })
 }
 
-/// The warnings on a spec's values, as notes.
+/// Returns the warnings about the spec's values, formatted as notes.
 fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
     let warnings = server.ledger.read(|state| cluster_spec::of_values(state, spec, id));
     warnings.iter().map(|warning| format!("warning: {warning}")).collect()
 }
 
-/// A note if printed join lines name an endpoint that is about to change.
+/// Returns a note if outstanding join commands use the endpoint that is about to change.
 fn lines_that_are_out(state: &State, cluster: &ClusterId) -> Option<String> {
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.line_name().is_some());
@@ -122,7 +122,8 @@ fn lines_that_are_out(state: &State, cluster: &ClusterId) -> Option<String> {
     })
 }
 
-/// A note if another cluster has the same endpoint. Usually the cluster was renamed in its file.
+/// Returns a note if another cluster has the same endpoint, which usually means that the cluster
+/// was renamed in its file.
 fn others_there(state: &State, endpoint: &str) -> Option<String> {
     let mut there = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
     let other = &there.next()?.spec.name;
@@ -131,7 +132,7 @@ fn others_there(state: &State, endpoint: &str) -> Option<String> {
     ))
 }
 
-/// Fills in what the spec leaves out: the existing pools, the Pod subnet and, for an imported
+/// Fills in fields that the spec omits: the existing pools, the Pod subnet and, for an imported
 /// cluster, the settings found at import.
 fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
     // A file without pools leaves the pools unchanged.
@@ -178,7 +179,7 @@ async fn create(
     if dry_run {
         subnets::add_default_of_pods(&mut spec);
         cluster_spec::check_together(&spec, None)?;
-        // A cluster that is made shows them itself.
+        // Only for a dry run: a created cluster reports these warnings in its status.
         notes.extend(warnings(server, &spec, None));
         return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes });
     }

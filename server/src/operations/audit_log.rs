@@ -10,13 +10,13 @@ use muster_state::{Digest, State, record::AuditRecord};
 use super::{OperationError, Server};
 use crate::history::History;
 
-/// The polling interval. The state holds the latest sixteen thousand records, so they are written
-/// to disk within about a second.
+/// Interval between polls for new records. The state holds only the latest 16,000 records, so they
+/// are written to disk within about 1 second.
 const LOOK: Duration = Duration::from_secs(1);
-/// Records per read. A reader of the state blocks the applying of entries.
+/// Number of records per read. Reading the state blocks log entries from being applied.
 const PAGE: usize = 512;
 
-/// Writes new records down until it is dropped.
+/// Copies new audit records from the state to disk until the future is dropped.
 pub async fn keep(server: Server) {
     let mut last_error = String::new();
     loop {
@@ -32,21 +32,21 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// Up to a page of records after `sequence`, oldest first. They come from disk, or from the state
-/// if the disk has none yet.
+/// Returns up to one page of audit records after `sequence`, oldest first. Reads from disk, or from
+/// the state if they are not on disk yet.
 ///
 /// # Errors
-/// If the disk refuses.
+/// Returns an error if the on-disk log cannot be read.
 pub async fn after(server: &Server, sequence: u64) -> io::Result<Vec<AuditRecord>> {
     let kept = server.history.audit_records_after(sequence, PAGE).await?;
     Ok(if kept.is_empty() { server.ledger.read(|state| page(state, sequence)) } else { kept })
 }
 
-/// The whole log as lines: what the disk has, and what only the state has yet. For a backup, which
-/// holds it in memory like all else.
+/// Returns the whole audit log for a backup, one record per line. Includes records that are not on
+/// disk yet. Like the rest of a backup, the result is held in memory.
 ///
 /// # Errors
-/// If the disk refuses.
+/// Returns an error if the on-disk log cannot be read.
 pub fn all(state: &State, history: &History) -> io::Result<String> {
     let mut records = history.audit_records(0, usize::MAX)?;
     let last = records.last().map_or(0, |last| last.sequence);
@@ -54,10 +54,10 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
     Ok(records.iter().map(|record| record.line() + "\n").collect())
 }
 
-/// Signs the head of the log, given its last record.
+/// Signs the head of the audit log, given its `last` record.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`]: a learner's signature would not be accepted.
+/// Returns [`OperationError::NotAVoter`] on a learner, whose signature would not be accepted.
 pub fn sign_head(server: &Server, last: Option<&AuditRecord>) -> Result<SignedHead, OperationError> {
     server.keys()?;
     let end = last.map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
@@ -79,36 +79,36 @@ async fn catch_up(server: &Server) -> io::Result<()> {
         if new.is_empty() {
             return Ok(());
         }
-        // The state's own records follow each other: it has made them so.
+        // The state's records always form a chain, so only the first needs checking.
         let is_next = follows((sequence, head), &new[..1]);
         let new = if is_next { new } else { missing(server, (sequence, head), new).await? };
         server.history.add_audit_records(new).await?;
     }
 }
 
-/// The next records of the state.
+/// Returns the next page of the state's audit records after sequence number `after`.
 fn page(state: &State, after: u64) -> Vec<AuditRecord> {
     let first = state.audit.latest.partition_point(|record| record.sequence <= after);
     state.audit.latest.range(first..).take(PAGE).cloned().collect()
 }
 
-/// Whether the state has a different record with the same sequence number. The disk was then
-/// written by another fleet's server, or by a group that has since lost its majority.
+/// Checks whether the state has a different record at `last`'s sequence number. If so, the on-disk
+/// log belongs to another fleet, or to a history that was abandoned after a loss of quorum.
 fn is_of_another_log(state: &State, last: Option<&AuditRecord>) -> bool {
     let Some(last) = last else { return false };
     let at = state.audit.latest.binary_search_by_key(&last.sequence, |record| record.sequence);
     at.is_ok_and(|at| state.audit.latest.get(at) != Some(last))
 }
 
-/// Whether `records` form an unbroken hash chain that continues from `end`.
+/// Checks whether `records` form an unbroken hash chain that continues from `end`.
 fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
     let ends = records.iter().map(|record| (record.sequence, record.digest()));
     let before = std::iter::once(end).chain(ends);
     before.zip(records).all(|((sequence, head), next)| (next.sequence, next.previous) == (sequence + 1, head))
 }
 
-/// Fetches missed records from any server that has them. If all others answer that they have none,
-/// the log continues with a gap, which `muster audit verify` reports.
+/// Fetches missed records from any server that has them. If all other servers respond that they
+/// have none, the log continues with a gap, which `muster audit verify` reports.
 async fn missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.ledger.status();
     let mut silent = None;

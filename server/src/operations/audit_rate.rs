@@ -1,6 +1,6 @@
-//! Limits the audit records that an operator can cause with calls that every role may make.
+//! Rate-limits the audit records that a user can generate with calls that are open to every role.
 //!
-//! The audit log is never truncated. The limit is per server and not replicated, so that a refused
+//! The audit log is never truncated. The limit is per server and not replicated, so that a rejected
 //! call costs no log entry.
 
 use std::{
@@ -11,21 +11,22 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Calls in a burst: enough to get certificates for many clusters at once.
+/// Maximum burst of audited calls per user. Enough to get certificates for many clusters at once.
 pub const BURST: u32 = 100;
-/// The time after which one more call is allowed. kubectl needs one certificate an hour for each
+/// Interval at which one more call is allowed. kubectl needs one certificate per hour for each
 /// cluster.
 const REFILL: Duration = Duration::from_secs(20);
 
-/// A leaky bucket for each operator, stored as the time at which it will be empty. Cheap to clone.
+/// A leaky-bucket rate limiter per user. Each bucket is stored as the time at which it will be
+/// empty. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct AuditRate(Arc<Mutex<HashMap<String, Instant>>>);
 
 impl AuditRate {
-    /// Counts one call of `operator`.
+    /// Counts one call by the user `operator` against the limit.
     ///
     /// # Errors
-    /// The time until the next call is allowed, if the bucket is full.
+    /// Returns the time until the next call is allowed, if the limit is exceeded.
     pub fn take(&self, operator: &str, now: Instant) -> Result<(), Duration> {
         let mut buckets = self.0.lock();
         buckets.retain(|_, empty_at| *empty_at > now);
@@ -44,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_operator_gets_a_burst_and_then_one_call_per_refill() {
+    fn rate_limit_allows_burst_then_refills_per_user() {
         let (rate, start) = (AuditRate::default(), Instant::now());
         assert!((0..BURST).all(|_| rate.take("ann", start).is_ok()));
         assert_eq!((rate.take("ann", start), rate.take("bob", start)), (Err(REFILL), Ok(())));

@@ -1,5 +1,6 @@
-//! The objects that the leader uploads: `kubeadm-certs`, with the PKI encrypted under the join
-//! window's certificate key, and the token whose expiry deletes it.
+//! Builds the Secrets that the leader uploads for control plane joins: `kubeadm-certs`, which holds
+//! the PKI encrypted with the join window's certificate key, and the bootstrap token whose expiry
+//! deletes it.
 
 use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
@@ -17,26 +18,26 @@ use zeroize::Zeroizing;
 
 use super::{Server, payload::open_certificate_key, sealed_secret::Secret};
 
-/// Lifetime of an upload, as in kubeadm (`DefaultCertTokenDuration`). It expires even if Muster is
-/// gone.
+/// Lifetime of an upload, as in kubeadm (`DefaultCertTokenDuration`). The upload expires even if
+/// Muster is down.
 const LIFETIME_MS: u64 = 2 * 60 * 60 * 1000;
-/// Symbols of a token's public part.
+/// Alphabet of a bootstrap token ID.
 const SYMBOLS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
-/// The id of the token that owns the Secret. It is derived from the cluster's id, so every upload
-/// extends the same token and nothing has to be stored. The token has no usages.
+/// Returns the ID of the bootstrap token that owns the `kubeadm-certs` Secret. It is derived from
+/// the cluster ID, so every upload extends the same token and nothing has to be stored.
 #[must_use]
 pub fn owner_id(cluster: &ClusterId) -> String {
     let hash = Sha256::digest(format!("kubeadm-certs of {cluster}"));
     hash.iter().take(6).map(|byte| char::from(SYMBOLS[usize::from(*byte) % SYMBOLS.len()])).collect()
 }
 
-/// The owning token's Secret: no usages, no groups, two hours from `now_ms`. When the cluster's
-/// token cleaner deletes it, the garbage collector deletes `kubeadm-certs` (kubeadm
-/// cmd/phases/copycerts).
+/// Builds the Secret of the bootstrap token that owns `kubeadm-certs`. The token has no usages or
+/// groups, and expires 2 hours after `now_ms`. When the cluster's token cleaner deletes it, the
+/// garbage collector deletes `kubeadm-certs` (kubeadm cmd/phases/copycerts).
 ///
 /// # Errors
-/// If the system's random source fails, or the time is out of range.
+/// Returns an error if the random number generator fails or the expiry is out of range.
 pub fn owner(cluster: &ClusterId, now_ms: u64) -> anyhow::Result<SecretManifest> {
     let random = BootstrapToken::generate().map_err(|err| anyhow!(err))?;
     let whole = Zeroizing::new(format!("{}.{}", owner_id(cluster), random.expose_secret()));
@@ -48,11 +49,11 @@ pub fn owner(cluster: &ClusterId, now_ms: u64) -> anyhow::Result<SecretManifest>
     Ok(secret.manifest(&token)?)
 }
 
-/// The Secret `kubeadm-certs`, complete for the cluster's topology; what is not stored here (the
-/// key of an external authority) is left empty, as kubeadm does.
+/// Builds the `kubeadm-certs` Secret with all files for the cluster's etcd topology. Files that
+/// Muster does not have, such as an external CA's key, are left empty, as kubeadm does.
 ///
 /// # Errors
-/// If this server has no keys, or what is stored is damaged.
+/// Returns an error if this server has no data keys or a stored secret is corrupt.
 pub fn render(server: &Server, cluster: &Cluster, owner: &Owner) -> anyhow::Result<Value> {
     let keys = server.keys()?;
     let topology = etcd_topology(&cluster.spec.kubeadm);
@@ -77,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_owner_of_a_clusters_certificates_is_always_the_same_and_good_for_nothing() {
+    fn owner_token_has_stable_id_and_no_usages() {
         let (one, other) = (ClusterId::from("c1"), ClusterId::from("c2"));
         assert_eq!(owner_id(&one), owner_id(&one));
         assert_ne!(owner_id(&one), owner_id(&other));

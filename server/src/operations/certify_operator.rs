@@ -1,4 +1,4 @@
-//! Issues operator certificates: for a new operator, or as a renewal.
+//! Issues and renews users' client certificates for the Muster API.
 
 use muster_secrets::pki::{CertificateRequest, Certified, LeafTerms};
 use muster_state::{
@@ -9,11 +9,11 @@ use muster_state::{
 
 use super::{OperationError, Server};
 
-/// Adds an operator and issues its certificate. A retry gets another certificate for the same key.
+/// Adds a user and issues their certificate. A retry gets another certificate for the same key.
 ///
 /// # Errors
-/// [`OperationError::Invalid`] for a request that names somebody else,
-/// [`OperationError::NotAVoter`] on a server that can't sign.
+/// Returns [`OperationError::Invalid`] if the CSR is malformed or names another identity, and
+/// [`OperationError::NotAVoter`] if this server cannot sign.
 pub async fn add(
     server: &Server,
     request: Request,
@@ -25,19 +25,19 @@ pub async fn add(
     Ok(certified)
 }
 
-/// Renews the caller's own certificate, for the same key. The name comes from the certificate that
-/// it presented.
+/// Renews the caller's own certificate for the same key. `name` comes from the certificate that the
+/// caller presented.
 ///
 /// # Errors
-/// As [`add`].
+/// Returns the same errors as [`add`].
 pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) -> Result<Certified, OperationError> {
     let (key, certified) = sign(server, &name, csr)?;
     server.ledger.propose_for(request, RenewOperator { name, key }).await?;
     Ok(certified)
 }
 
-/// Signs before the command is proposed, so that a signing failure is never recorded as success.
-/// The certificate is returned to the caller only after the commit.
+/// Signs the CSR. Called before the command is proposed, so that a signing failure is never
+/// recorded as success. The client receives the certificate only after the commit.
 fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, Certified), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);

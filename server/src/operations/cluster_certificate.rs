@@ -1,4 +1,4 @@
-//! Issues the short-lived certificates with which operators use a cluster's API.
+//! Issues short-lived client certificates with which users access a cluster's Kubernetes API.
 
 use std::ops::RangeInclusive;
 
@@ -15,34 +15,35 @@ use muster_state::{
 
 use super::{OperationError, Server, link_identity, sealed_secret::Secret};
 
-/// How long a certificate may live, in seconds. Kubernetes can't revoke one, so the upper bound is
-/// how long a revoked operator may still reach a cluster.
+/// Allowed certificate lifetimes, in seconds. Kubernetes cannot revoke certificates, so the upper
+/// bound is how long a revoked user may keep access to a cluster.
 const TTL_SECONDS: RangeInclusive<u32> = 5..=3600;
 
-/// Who asks for which certificate.
+/// A user's request for a Kubernetes client certificate.
 #[derive(Debug)]
 pub struct Order {
-    /// SPIFFE id of the operator.
+    /// The user's SPIFFE ID.
     pub caller: String,
-    /// The operator's name.
+    /// The user's name.
     pub operator: String,
-    /// SHA-256 of the SPKI of the key with which the operator has called.
+    /// SHA-256 of the SPKI of the key that the user authenticated with.
     pub operator_key: Digest,
-    /// The operator's role.
+    /// The user's role.
     pub role: OperatorRole,
-    /// PKCS#10 in DER.
+    /// Certificate signing request, in PKCS#10 DER.
     pub csr: Vec<u8>,
-    /// The certificate's lifetime; 0: the longest.
+    /// Requested lifetime in seconds, or 0 for the maximum.
     pub ttl_seconds: u32,
-    /// The caller goes on to make the bindings, which the audit record is to say.
+    /// Whether the caller will also create the RBAC bindings. Recorded in the audit log.
     pub binds: bool,
 }
 
-/// Commits the audit record, then signs. Returns the certificate in PEM, and its end in
-/// milliseconds since 1970.
+/// Commits an audit record, then signs a Kubernetes client certificate. Returns the certificate in
+/// PEM and its expiry in Unix milliseconds.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] with what to do instead, if Muster can't sign for this cluster.
+/// Returns [`OperationError::Invalid`] for a bad lifetime or CSR, and [`OperationError::NotNow`] if
+/// Muster cannot sign for this cluster.
 pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(String, u64), OperationError> {
     let Order { caller, operator, operator_key, role, csr, ttl_seconds, binds } = order;
     let keys = server.keys()?;
@@ -69,8 +70,8 @@ pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(
         not_after_ms: until_ms,
         binds,
     };
-    // Without a request id: a stored reply to a repeated call would allow a certificate that has no
-    // audit record of its own.
+    // Propose without a request ID: a deduplicated retry would get a certificate without an audit
+    // record of its own.
     server.ledger.propose(release).await?;
     let authority = link_identity::authority(cluster).context("the cluster has no ca.crt")?;
     let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;

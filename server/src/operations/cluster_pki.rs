@@ -1,4 +1,4 @@
-//! A cluster's PKI as its record holds it: certificates in the clear, keys sealed.
+//! Converts a cluster's PKI to its stored form: certificates in plaintext, private keys sealed.
 
 use std::collections::BTreeMap;
 
@@ -13,17 +13,17 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 
 use super::sealed_secret::Secret;
 
-/// The parts of a cluster's record that come from its PKI.
+/// The PKI fields of a cluster's record.
 pub struct StoredPki {
-    /// Public certificates with pins and expiry.
+    /// The CA certificates, with their pins and expiry times.
     pub certificates: Vec<CaCertificate>,
-    /// Public half of the service-account key.
+    /// The service account public key (`sa.pub`).
     pub service_account_public: String,
-    /// Private keys, sealed.
+    /// The sealed private keys, by file name.
     pub keys: BTreeMap<String, SealedSecret>,
 }
 
-/// Seals the keys of a PKI for a cluster.
+/// Converts `pki` to its stored form, sealing its private keys for `cluster`.
 pub fn store(sealer: &Sealer, cluster: &ClusterId, pki: &ClusterPki) -> anyhow::Result<StoredPki> {
     let mut stored =
         StoredPki { certificates: Vec::new(), service_account_public: String::new(), keys: BTreeMap::new() };

@@ -1,4 +1,4 @@
-//! Validates a cluster's spec, and derives warnings for operators.
+//! Validates a cluster's spec and derives warnings for users.
 
 use muster_kubeadm::{
     cluster_spec::faults,
@@ -15,10 +15,10 @@ use muster_state::{
 
 use super::OperationError;
 
-/// Fills in defaults and checks.
+/// Validates a cluster spec, then fills in defaults and normalises the endpoint.
 ///
 /// # Errors
-/// The first fault.
+/// Returns [`OperationError::Invalid`] for the first invalid field.
 pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     if let Some(fault) = faults(spec).into_iter().next() {
         return Err(OperationError::invalid(fault.field, fault.problem));
@@ -30,11 +30,11 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// Checks that the values of a spec fit each other. `running` is what is stored of a cluster that
-/// has a control plane; what is wrong there already is not refused.
+/// Runs cross-field validation on a spec. `running` is the stored spec of an initialised cluster;
+/// problems that it already has are tolerated.
 ///
 /// # Errors
-/// All that can't work, in one message.
+/// Returns [`OperationError::Invalid`] with all conflicts in one message.
 pub fn check_together(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Result<(), OperationError> {
     let refusals = together::refusals(spec, running);
     let Some((first, others)) = refusals.split_first() else { return Ok(()) };
@@ -42,13 +42,15 @@ pub fn check_together(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Resu
     Err(OperationError::invalid(&first.field, all.join(". ")))
 }
 
-/// Warnings on the values of a spec, also against the machines that are known: the cluster's own,
-/// the servers, and for a cluster without a control plane those that wait.
+/// Returns warnings about a spec's values, including subnets that overlap known addresses. The
+/// addresses checked are those of the cluster's nodes, the servers and, for an uninitialised
+/// cluster, unassigned machines.
 pub fn of_values(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
     let own = || id.into_iter().flat_map(|id| state.nodes_of(id));
     let is_new = !id.and_then(|id| state.clusters.get(id)).is_some_and(|cluster| cluster.initialised);
     let waiting = is_new.then(|| state.nodes.values().filter(|node| node.placement().is_none()));
-    // The first is that of the default route. Later ones may be the network plugin's.
+    // A machine's first address is that of its default route. Later ones may belong to the network
+    // plugin.
     let machines = own().chain(waiting.into_iter().flatten());
     let machines = machines.filter_map(|node| node.facts.addresses.first()?.parse().ok());
     let servers = state.servers.values().filter_map(|server| server.address.parse::<Endpoint>().ok()?.address());
@@ -58,8 +60,8 @@ pub fn of_values(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> V
     warnings
 }
 
-/// What an operator should read about a cluster: expiry, unverified discovery, versions beyond
-/// those tried.
+/// Returns warnings about a cluster, such as expiring certificates, unverified discovery or an
+/// untested Kubernetes version.
 pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     const SOON_MS: u64 = muster_secrets::pki::EXPIRES_SOON_MS;
     let mut warnings = Vec::new();
@@ -115,7 +117,7 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     warnings
 }
 
-/// The authorities that must not trust the same signer, and what follows if they do.
+/// Pairs of CA files that must not share a CA, each with the risk if they do.
 const SEPARATE: [(&str, &str, &str); 3] = [
     (
         file::CA_CRT,
@@ -133,7 +135,7 @@ fn shared_authorities(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
     shared.map(|(one, other, risk)| format!("{one} and {other} have the same authority: {risk}"))
 }
 
-/// How long before its expiry a kubeconfig's certificate causes a warning.
+/// Time before a kubeconfig's client certificate expires at which a warning starts.
 const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {

@@ -1,6 +1,6 @@
-//! Rules for changing the Kubernetes version of a running cluster. It follows what the control
-//! planes run, and says which machines may join; a change of the file upgrades nothing. Pure
-//! functions of the state.
+//! Rules for changing the recorded Kubernetes version of a running cluster. The recorded version
+//! tracks what the control planes run, and determines which machines may join. Changing it in the
+//! cluster file upgrades nothing. All functions here are pure functions of the state.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +13,13 @@ use muster_state::{
 
 use super::OperationError;
 
-/// The field of the cluster file.
+/// Path of the version field in the cluster file.
 pub const FIELD: &str = "spec.kubernetes.version";
-/// Names in a sentence: enough to see where to look.
+/// Maximum number of node names listed in one note.
 const NAMES_SHOWN: usize = 5;
 
-/// A joined node and its version: that of its API server if it tells one, else its kubelet's.
+/// A joined node and its version: that of its API server if it reports one, otherwise its
+/// kubelet's.
 struct Running<'a> {
     node: &'a Node,
     version: KubernetesVersion,
@@ -29,8 +30,8 @@ fn running<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = R
     joined.filter_map(|node| Some(Running { node, version: version_of(node)? }))
 }
 
-/// A kubelet is never newer than the API server beside it. So if the Node shows a newer one, the
-/// agent's report is out of date.
+/// Returns the Kubernetes version that `node` runs. A kubelet is never newer than the API server on
+/// the same node, so if the Node object shows a newer version, the agent's report is stale.
 pub(super) fn version_of(node: &Node) -> Option<KubernetesVersion> {
     let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
     let seen = seen.and_then(|seen| release(&seen.kubelet_version));
@@ -42,15 +43,16 @@ fn api_server_of(node: &Node) -> Option<KubernetesVersion> {
     release(&node.preflight.as_ref().filter(|_| node.is_control_plane())?.api_server_version)
 }
 
-/// A version without what distributions and tags of images add to it: `v1.33.4-eks-2`,
+/// Parses a version, ignoring distribution and image tag suffixes as in `v1.33.4-eks-2` or
 /// `v1.33.4_fips`.
 fn release(text: &str) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text.split(['-', '+', '_']).next()?).ok()
 }
 
 /// Returns the command that sets the cluster's version to that of its oldest API server, if it
-/// differs. `kubelets` has the versions of the control plane Nodes by name: a lower bound for API
-/// servers that cannot be asked. Nothing changes while one of Muster's own does not answer.
+/// differs. `kubelets` maps control plane Node names to kubelet versions, which serve as a lower
+/// bound for API servers that cannot be queried. Returns `None` while any Muster-managed API server
+/// is unresponsive.
 pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<FollowVersion> {
     let (is, reported) = (release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
     let answers = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
@@ -60,21 +62,22 @@ pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, Stri
     let of_api_servers = observed(cluster)?;
     let bounds = kubelets.iter().filter(|(name, _)| !answers(name)).map(|(_, version)| release(version));
     let oldest = bounds.chain([Some(of_api_servers.clone())]).min()??;
-    // A kubelet may be older than its API server, so only an API server takes the version back.
+    // A kubelet may be older than its API server, so only an API server can lower the version.
     let went_back = oldest.minor() < is.minor() && oldest == of_api_servers;
     let fits = (oldest > is || went_back) && misfit(cluster, &oldest).is_none();
     fits.then(|| FollowVersion { cluster: cluster.id.clone(), revision: cluster.revision, version: oldest.to_string() })
 }
 
-/// What in the cluster file does not go with that version: kubeadm's fields change their form.
+/// Returns the first validation error that the cluster's spec would have at `version`. kubeadm's
+/// configuration fields differ between versions.
 pub(super) fn misfit(cluster: &Cluster, version: &KubernetesVersion) -> Option<String> {
     let mut spec = cluster.spec.clone();
     spec.kubernetes.version = version.to_string();
     faults(&spec).into_iter().next().map(|fault| format!("{}: {}", fault.field, fault.problem))
 }
 
-/// Puts the version that Muster has followed into a cluster file that still names an earlier one,
-/// and gives a note that says so.
+/// Keeps the cluster's current version if `file` still names an earlier one from before an observed
+/// upgrade. Updates `file` and returns a note for the user.
 pub fn keep(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     let is = &cluster.spec.kubernetes.version;
     (cluster.upkeep.has_followed && release(&file.kubernetes.version)? < release(is)?).then(|| {
@@ -85,16 +88,16 @@ pub fn keep(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     })
 }
 
-/// Returns the oldest version that the cluster's API servers report; `None` if none answers.
+/// Returns the oldest version that the cluster's API servers report, or `None` if none responds.
 pub fn observed(cluster: &Cluster) -> Option<KubernetesVersion> {
     cluster.health.api_server_versions.values().filter_map(|version| release(version)).min()
 }
 
-/// Checks that the version of a running cluster may change to `to`, and returns notes for the
-/// operator. `already_applied` counts only if no API server reports its version.
+/// Checks that the version of a running cluster may change to `to`, and returns notes for the user.
+/// `already_applied` counts only if no API server reports its version.
 ///
 /// # Errors
-/// [`OperationError::Invalid`] unless the cluster already runs `to`.
+/// Returns [`OperationError::Invalid`] unless the cluster already runs `to`.
 pub fn change(
     state: &State,
     cluster: &Cluster,
@@ -132,7 +135,7 @@ pub fn change(
     }
 }
 
-/// A note on the nodes that run a minor version other than `is`.
+/// Returns a note on the nodes that run a minor version other than `is`.
 fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<String> {
     let others = running(state, cluster).filter(|one| one.version.minor() != is.minor());
     let others: Vec<String> = others.map(|one| format!("{} ({})", one.node.label(), one.version)).collect();
@@ -142,7 +145,7 @@ fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<St
     (!others.is_empty()).then(|| format!("still to be upgraded: {shown}{more}"))
 }
 
-/// All control planes run a newer minor version, and Muster has not followed them.
+/// Returns a warning if all control planes run a newer minor version than the cluster's spec.
 pub fn lag(cluster: &Cluster) -> Option<String> {
     let file = KubernetesVersion::parse(&cluster.spec.kubernetes.version).ok()?;
     let oldest = observed(cluster)?;
@@ -165,7 +168,7 @@ mod tests {
 
     use super::*;
 
-    /// A cluster whose control planes and workers run these versions.
+    /// Builds a state with one cluster whose control planes and workers run the given versions.
     fn mk_running(control_planes: &[&str], workers: &[&str]) -> State {
         let mut state = mk_state();
         let joined = |state: &mut State, id: muster_state::NodeId, version: &str, kind: JobKind| {
@@ -187,7 +190,7 @@ mod tests {
         state
     }
 
-    /// Names the versions `cp0`, `cp1` and so on.
+    /// Maps the node names `cp0`, `cp1` and so on to `versions`.
     fn by_name(versions: &[&str]) -> BTreeMap<String, String> {
         (0..).zip(versions).map(|(number, version)| (format!("cp{number}"), (*version).to_owned())).collect()
     }
@@ -197,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_cannot_name_a_patch_version_that_does_not_run() {
+    fn spec_rejects_patch_version_that_is_not_running() {
         let mut state = mk_running(&["v1.36.3"], &[]);
         state.clusters.get_mut(&CLUSTER.into()).unwrap().health.api_server_versions = by_name(&["v1.36.2"]);
         assert!(changed(&state, "v1.36.3").unwrap_err().contains("muster cluster upgrade prod --to v1.36.3"));
@@ -205,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_observed_version_is_that_of_the_oldest_control_plane_and_never_the_desired_one() {
+    fn observed_version_is_oldest_api_server_version() {
         let version = |state: State| observed(&state.clusters[&CLUSTER.into()]).map(|it| it.to_string());
         assert_eq!(version(mk_running(&["v1.36.1", "v1.36.0"], &["v1.35.0"])).unwrap(), "v1.36.0");
         assert_eq!(version(mk_running(&["", ""], &[])), None);
@@ -213,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn the_file_follows_the_control_planes_and_never_goes_ahead_of_them() {
+    fn spec_version_cannot_be_ahead_of_control_planes() {
         let before = mk_running(&["v1.36.2", "v1.37.0"], &["v1.36.2"]);
         let refused = changed(&before, "v1.37.0").unwrap_err();
         assert!(refused.starts_with("spec.kubernetes.version: the cluster runs v1.36.2"), "{refused}");
@@ -228,15 +231,15 @@ mod tests {
         assert!(changed(&after, "v1.35.0").unwrap_err().contains("not downgraded"));
     }
 
-    /// Returns the version that is followed with these API servers of Muster's control planes, and
-    /// these kubelets of all control planes.
+    /// Returns the version that `follow` picks, given the API server versions of managed control
+    /// planes and the kubelet versions of all control planes.
     fn followed(api_servers: &[&str], kubelets: &[&str]) -> Option<String> {
         let state = mk_running(api_servers, &["v1.38.0"]);
         follow(&state, &state.clusters[&CLUSTER.into()], &by_name(kubelets)).map(|command| command.version)
     }
 
     #[test]
-    fn the_version_follows_the_oldest_api_server_and_no_worker() {
+    fn cluster_version_tracks_oldest_api_server_not_workers() {
         assert_eq!(followed(&["v1.37.0", "v1.36.2"], &[]), None);
         assert_eq!(followed(&["v1.37.1", "v1.37.0_fips"], &["v1.36.2", "v1.36.2"]).unwrap(), "v1.37.0");
         assert_eq!(followed(&["v1.37.0"], &["v1.37.0", "v1.36.2"]), None, "one is not Muster's");
@@ -246,20 +249,20 @@ mod tests {
     }
 
     #[test]
-    fn an_api_server_takes_the_version_back_and_a_kubelet_does_not() {
+    fn only_api_server_can_lower_cluster_version() {
         assert_eq!(followed(&["v1.36.2"], &["v1.35.0", "v1.35.0"]), None);
         assert_eq!(followed(&["v1.35.1"], &[]).unwrap(), "v1.35.1");
     }
 
     #[test]
-    fn a_file_that_went_ahead_by_mistake_is_put_right() {
+    fn spec_version_set_too_high_can_be_corrected() {
         let mut state = mk_running(&["v1.36.2"], &[]);
         state.clusters.get_mut(&CLUSTER.into()).unwrap().spec.kubernetes.version = "v1.41.0".into();
         assert!(changed(&state, "v1.36.2").is_ok());
     }
 
     #[test]
-    fn where_no_machine_says_what_runs_the_file_goes_up_one_minor_version_at_a_time() {
+    fn unobserved_version_advances_one_minor_at_a_time() {
         let state = mk_running(&[], &[]);
         assert!(changed(&state, "v1.37.1").is_ok() && changed(&state, "v1.36.9").is_ok());
         let unconfirmed = change(&state, &state.clusters[&CLUSTER.into()], "v1.36.9", false).unwrap_err();

@@ -1,4 +1,4 @@
-//! Makes, or takes over, everything a cluster needs before any of its machines exists.
+//! Creates or imports a cluster's record and secrets, before any of its machines has enrolled.
 
 use std::collections::BTreeMap;
 
@@ -17,25 +17,25 @@ use super::{OperationError, Server, cluster_pki, cluster_spec, sealed_secret::Se
 /// Lifetime of the token that `kubeadm init` creates: kubeadm's own default.
 const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
 
-/// Where the PKI comes from.
+/// The source of a new cluster's PKI.
 pub enum Pki {
-    /// It is made now.
+    /// Generate a new PKI.
     Made,
-    /// It is brought in.
+    /// Import the PKI of an existing cluster.
     Imported(Brought),
 }
 
-/// What a cluster that exists brings with it.
+/// The PKI and credentials of an existing cluster that is being imported.
 pub struct Brought {
-    /// Its PKI, or its `ca.crt` alone.
+    /// The cluster's PKI files, or only its `ca.crt`.
     pub files: PkiFiles,
-    /// The way to its API.
+    /// Credentials for the cluster's Kubernetes API.
     pub kubeconfig: Option<Kubeconfig>,
-    /// Why no control plane can be added to it; empty: they can.
+    /// The reason control planes cannot be added to the cluster, or empty if they can.
     pub workers_only: String,
 }
 
-/// Files of a kubeadm pki directory by name, private keys among them: wiped when dropped.
+/// The files of a kubeadm PKI directory, by name. They include private keys and are zeroed on drop.
 #[derive(Default)]
 pub struct PkiFiles(pub BTreeMap<String, Vec<u8>>);
 
@@ -45,8 +45,8 @@ impl Drop for PkiFiles {
     }
 }
 
-/// Creates the cluster's record, with a PKI, a certificate key and a first token. A retry returns
-/// the cluster of the first request; its newly generated secrets are dropped.
+/// Creates the cluster's record, with a PKI, a certificate key and a first bootstrap token. A retry
+/// returns the cluster from the first request and discards the newly generated secrets.
 pub async fn run(
     server: &Server,
     request: Request,
@@ -57,7 +57,7 @@ pub async fn run(
     cluster_spec::check(&mut spec)?;
     if matches!(pki, Pki::Made) {
         subnets::add_default_of_pods(&mut spec);
-        // An imported cluster runs as it is, and gets warnings instead.
+        // Imported clusters are already running, so they get warnings instead.
         cluster_spec::check_together(&spec, None)?;
     }
     let Ready { pki, origin, kubeconfig, workers_only } = ready(&spec, pki, server.ledger.clock_ms()).await?;
@@ -111,7 +111,7 @@ async fn ready(spec: &ClusterSpec, pki: Pki, now_ms: u64) -> Result<Ready, Opera
         Pki::Made => {
             let algorithm = spec.key_algorithm.unwrap_or_default();
             let lifetime = authority_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
-            // RSA-4096 takes seconds: not on a thread that serves streams.
+            // Generating RSA-4096 keys takes seconds, so keep it off the async runtime.
             let made = tokio::task::spawn_blocking(move || match lifetime {
                 None => ClusterPki::generate(algorithm, now_ms),
                 Some(lifetime) => ClusterPki::generate_for(algorithm, now_ms, lifetime.unwrap_or(u64::MAX)),

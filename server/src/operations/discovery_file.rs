@@ -1,5 +1,6 @@
-//! Serves a cluster's discovery file. Without a token it contains no more than the public
-//! `cluster-info`. A caller that presents the token of a join line gets a file with that token.
+//! Builds a cluster's kubeadm discovery file. Without a token, the file contains no more than the
+//! public `cluster-info`. A caller that presents a join command's token gets a file that includes
+//! that token.
 
 use std::{
     collections::BTreeMap,
@@ -22,42 +23,45 @@ use tokio::time::Instant;
 use super::{NotAVoter, Server, payload::open_token};
 use crate::ledger::ProposeError;
 
-/// For this long, a repeated download with the same token from the same network is not recorded
-/// again. Otherwise a token's holder could flood the events.
+/// Window in which repeated downloads with the same token from the same network are recorded only
+/// once. Otherwise a token holder could flood the events.
 const RECORDED_FOR: Duration = Duration::from_secs(60);
-/// How many such records are remembered: machines that join in the same minute. About a megabyte.
+/// Maximum number of recent downloads tracked, which limits how many machines can join per minute.
+/// Uses about 1 MB.
 const RECORDED_MAX: usize = 16_384;
-/// How many of them may be of one token: a line that is pasted on a rack of machines.
+/// Maximum number of recent downloads tracked per token. Enough for one join command run on a whole
+/// rack.
 const RECORDED_OF_ONE_MAX: usize = 128;
 
-/// Why no file is served. The caller is unauthenticated, so the error does not reveal what exists.
+/// An error serving a discovery file. The caller is unauthenticated, so the error does not reveal
+/// which clusters or tokens exist.
 #[derive(Debug, thiserror::Error)]
 pub enum NoFile {
-    /// The cluster does not exist, or the token is not a live join-line token of that cluster.
+    /// The cluster does not exist, or the token is not a valid join command token of that cluster.
     #[error("no such cluster, or no such token of it")]
     Unknown,
-    /// This server can't open the token.
+    /// This server has no data keys with which to decrypt the token.
     #[error(transparent)]
     NotAVoter(#[from] NotAVoter),
-    /// More machines ask at a time than are remembered.
+    /// The limit on downloads per minute has been reached.
     #[error("too many machines ask in the same minute; try again in a minute")]
     Busy,
-    /// The release of the file could not be committed.
+    /// The record of the download could not be committed.
     #[error("who gets the file can't be recorded now: {0}")]
     Record(ProposeError),
-    /// Stored data is damaged. The details are in the server's log output.
+    /// Stored data is corrupt. The details are in the server's log.
     #[error("internal error")]
     Internal,
 }
 
-/// Gives discovery files.
+/// A service that builds discovery files and records downloads that include a token.
 pub struct DiscoveryFiles {
     server: Server,
     // Locked only for a map operation, never across an await.
     recorded: Mutex<BTreeMap<(TokenId, IpAddr), Instant>>,
 }
 
-/// What of a cluster stands in its file.
+/// The cluster details that go into a discovery file.
 struct ClusterAddress {
     cluster: ClusterId,
     endpoint: String,
@@ -65,17 +69,18 @@ struct ClusterAddress {
 }
 
 impl DiscoveryFiles {
-    /// Of the clusters that this server knows.
+    /// Creates the discovery file service for `server`'s clusters.
     #[must_use]
     pub fn new(server: Server) -> Self {
         Self { server, recorded: Mutex::default() }
     }
 
-    /// The file of a cluster; if a token is shown, the file with this token, to be used from that
-    /// address.
+    /// Returns the discovery file of `cluster`. If the caller presents a token (`shown`), the file
+    /// includes it and the download is recorded with the address `from`.
     ///
     /// # Errors
-    /// [`NoFile`]; the same for a cluster and for a token that do not exist.
+    /// Returns [`NoFile::Unknown`] for both an unknown cluster and an invalid token, or another
+    /// [`NoFile`] if the server cannot serve the file.
     pub async fn give(
         &self,
         cluster: &str,
@@ -101,11 +106,11 @@ impl DiscoveryFiles {
         })
     }
 
-    /// Checks that `shown` is a live join-line token of that cluster. The stored token is decrypted
-    /// only for the comparison, without a command: strangers must not be able to write to the log
-    /// by guessing.
+    /// Checks that `shown` is a valid join command token of `cluster`. The stored token is
+    /// decrypted only for the comparison, without proposing a command, so that unauthenticated
+    /// clients cannot write to the log by guessing.
     fn held(&self, cluster: &ClusterId, shown: &BootstrapToken) -> Result<(TokenId, Role), NoFile> {
-        // Check this first, so that a server without keys gives everybody the same answer.
+        // Check this first, so that a server without keys gives every caller the same response.
         self.server.keys()?;
         let id = TokenId(shown.id().to_owned());
         let now_ms = self.server.ledger.now_ms();
@@ -120,7 +125,7 @@ impl DiscoveryFiles {
         Ok((id, role))
     }
 
-    /// Commits a record of the recipient before the secret is released.
+    /// Commits a record of the recipient before the token is released.
     async fn record(&self, token: TokenId, role: Role, from: IpAddr) -> Result<(), NoFile> {
         let key = (token, network(from));
         if self.is_recorded(&key)? {
@@ -130,7 +135,7 @@ impl DiscoveryFiles {
         let release = ReleaseJoinCommand { token: key.0.clone(), role, caller };
         match self.server.ledger.propose(release).await {
             Ok(()) => {}
-            // It ended meanwhile.
+            // The token has expired or was revoked in the meantime.
             Err(ProposeError::Refused(_)) => return Err(NoFile::Unknown),
             Err(err) => return Err(NoFile::Record(err)),
         }

@@ -1,4 +1,4 @@
-//! Checks what a machine proved and puts it to the ledger.
+//! Verifies a machine's enrolment proof and commits the enrolment to the state store.
 
 use std::time::Duration;
 
@@ -18,25 +18,25 @@ use super::{
 };
 use crate::peers::backend::SignError;
 
-/// What a machine states of itself, as parsed from the bytes it signed.
+/// The claims of an enrolling machine, parsed from its signed statement.
 pub struct Claims {
-    /// The nonce that it answers.
+    /// The challenge nonce that the statement responds to.
     pub nonce: Vec<u8>,
-    /// The fleet that it means.
+    /// ID of the fleet that the machine wants to enrol in.
     pub fleet: String,
-    /// PKCS#10, DER.
+    /// Certificate signing request, in PKCS#10 DER.
     pub csr_der: Vec<u8>,
-    /// HPKE public key.
+    /// The machine's HPKE public key.
     pub sealing_key: Vec<u8>,
-    /// Its hardware.
+    /// The machine's hardware facts.
     pub facts: Facts,
-    /// The last certificate for its key, DER; empty if it has none.
+    /// The last certificate issued for the machine's key, in DER, or empty if it has none.
     pub certificate: Vec<u8>,
-    /// Its lasting key, and that key's signature of the others.
+    /// The machine's device key, and that key's signature over its other keys.
     pub lasting_key: Option<LastingKeyProof>,
 }
 
-/// 32 random bytes that a machine must sign.
+/// Generates a random 32-byte challenge for a machine to sign.
 pub fn nonce() -> anyhow::Result<[u8; 32]> {
     let mut nonce = [0; 32];
     rand::fill(&mut nonce).map_err(|_| anyhow!("no randomness"))?;
@@ -44,10 +44,10 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
 }
 
 /// Verifies a machine's proof, then redeems the token and binds the key in one command. The
-/// statement must contain this stream's nonce, so a lasting key's signature cannot be replayed.
+/// statement must contain this stream's `nonce`, so a device key's signature cannot be replayed.
 ///
 /// # Errors
-/// [`SignError`].
+/// Returns a [`SignError`] if the nonce, proof or token is invalid, or the proposal fails.
 pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     let lasting_key = lasting_key::of_enrolment(&claims)?;
@@ -75,19 +75,19 @@ pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: Proof
     enrolled
 }
 
-/// Refuses an unknown token before anything is written to the log, since anybody can invent one.
+/// Rejects an unknown token before anything is written to the log, since anyone can make one up.
 async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -> Result<(), SignError> {
     let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
     let is_for_log = |state: &State| {
-        // The token does not matter for a machine that was already admitted or denied.
+        // The token is irrelevant for a machine that has already been admitted or denied.
         state.node_of_key(&proved.key).is_some_and(|node| node.waits_from().is_none())
             || state.enrolment_tokens.get(id).is_some_and(|token| token.key_sha256 == *key_sha256)
     };
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
-/// Records a rollback if the machine holds a certificate of this fleet that the state does not
-/// know. The certificate may have expired.
+/// Records a state rollback if the machine presents a certificate of this fleet that the state has
+/// no record of. The certificate may have expired.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(shown) = Peer::of_certificate(&leaf) else { return Ok(()) };

@@ -1,5 +1,5 @@
-//! The first start: a fleet's roots of trust and its first data key, all sealed before they enter
-//! the log.
+//! Creates a fleet on first start: its CAs and its first data key, all sealed before they enter the
+//! log.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,11 @@ use super::sealed_secret::Secret;
 /// The epoch of the first data key.
 const FIRST_EPOCH: u32 = 1;
 
-/// Makes a fleet whose first server is `server_id` with this seal key; it is founded when the
-/// ledger takes it.
+/// Builds the command that creates a fleet whose first server is `server_id`, with the data key
+/// wrapped by `seal_key`. The fleet exists once the command is committed.
 ///
 /// # Errors
-/// If the system has no randomness.
+/// Returns an error if the random number generator fails.
 pub fn make(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<FoundFleet> {
     let id = FleetId(uuid::Uuid::new_v4().to_string());
     let data_key = DataKey::generate(FIRST_EPOCH)?;
@@ -32,8 +32,8 @@ pub fn make(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<F
     Ok(FoundFleet { id, version: version::newest(), root, intermediates, keys, wrapped })
 }
 
-/// The intermediates' certificates, and the sealed keys of all authorities, by role. `revision`
-/// gives that of each key.
+/// Returns the intermediate CA certificates and the sealed keys of all CAs, keyed by role.
+/// `revision` returns the revision of each role's key.
 pub(super) fn stored(
     pki: &FleetPki,
     root_key: &SecretBytes,

@@ -1,4 +1,4 @@
-//! A fleet of one server that leads it, with a real log in a folder of its own: for tests.
+//! A test fixture: a single-server fleet with a real Raft log in a temporary directory.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,10 +24,11 @@ use crate::{
     sessions::Sessions,
 };
 
-/// Longest wait for the first leader; a loaded machine takes its time.
+/// Timeout for the first leader election. Generous, because the test machine may be under load.
 const SOON: Duration = Duration::from_secs(40);
 
-/// Stop it at the end of a test: a log whose folder is gone ends the process.
+/// A running test server. Call `stop` at the end of the test: the process exits if the log's
+/// directory disappears.
 pub(crate) struct Founded {
     pub(crate) server: Server,
     consensus: Consensus<State>,
@@ -71,7 +72,8 @@ impl Founded {
         Self { server, consensus, home: Some(home) }
     }
 
-    /// The state forgets its first events; gives a history, at `home`, that has them all.
+    /// Copies all events to a new history at `home` and returns it, then drops the first `count`
+    /// events from the state.
     pub(crate) fn forget_events(&self, home: &std::path::Path, count: usize) -> History {
         let events = self.server.ledger.read(|state| state.events.iter().cloned().collect::<Vec<_>>());
         let history = History::open(home);
@@ -86,8 +88,8 @@ impl Founded {
     }
 }
 
-/// The server of a test that failed still runs, and would end the process when its folder goes: its
-/// message is worth more.
+/// Keeps the directory if the test panicked. The server is still running and would otherwise exit
+/// the process, hiding the test's message.
 impl Drop for Founded {
     fn drop(&mut self) {
         if std::thread::panicking() {

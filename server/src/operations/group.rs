@@ -1,20 +1,20 @@
-//! Operations on the group of servers. Any server forwards them to the leader, which alone knows
-//! the members' progress and can step down.
+//! Operations on the Raft group. Any server forwards them to the leader, since only the leader
+//! tracks replication progress and can transfer leadership.
 
 use std::time::Duration;
 
 use super::{NotHere, OperationError, Server};
 use crate::ledger::{MembershipError, Peer, ReadError, Role, Status};
 
-/// Timeout for the group's progress, which the leader knows without asking anybody.
+/// Timeout for fetching replication progress, which the leader returns from memory.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(2);
-/// Timeout for a handover, which takes the followers' lease and an election.
+/// Timeout for a leadership transfer, which takes the followers' lease period plus an election.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(15);
 
-/// The group as its leader sees it.
+/// Returns the leader's view of the Raft group.
 ///
 /// # Errors
-/// [`NotHere`] if this server does not lead and the leader does not say.
+/// Returns [`NotHere`] if this server is not the leader and cannot reach it.
 pub async fn view(server: &Server) -> Result<Status, NotHere> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
@@ -31,17 +31,18 @@ pub async fn view(server: &Server) -> Result<Status, NotHere> {
     }
 }
 
-/// Returns the leader's view of the group, or else this server's more limited one. Also returns
-/// whether a majority confirmed that the local state is current.
+/// Returns the leader's view of the Raft group, falling back to this server's more limited view.
+/// Also returns whether a quorum confirmed that the local state is current.
 pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
     let (seen, confirmed) = tokio::join!(view(server), server.ledger.confirm());
     (seen.unwrap_or_else(|_| server.ledger.status()), confirmed)
 }
 
-/// Has the leader step down for another voter.
+/// Transfers leadership to voter `to`, forwarding the request to the leader if necessary.
 ///
 /// # Errors
-/// [`OperationError::Group`], or [`OperationError::NotHere`] if the leader is not reached.
+/// Returns [`OperationError::Group`] if the transfer fails or times out, and
+/// [`OperationError::NotHere`] if no leader is known.
 pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
@@ -50,29 +51,30 @@ pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
     let (leader, peer) = other_leader(&own)?;
     match server.peers.hand_over(leader, &peer, to, HAND_OVER_WITHIN).await {
         Ok(outcome) => Ok(outcome?),
-        // The handover may have succeeded even though the response was lost.
+        // The transfer may have succeeded even though the response was lost.
         Err(_) if server.ledger.status().leader == Some(to) => Ok(()),
         Err(_) => Err(MembershipError::TimedOut.into()),
     }
 }
 
-/// The leader, which is another server, and where it is.
+/// Returns the ID and address of the leader, which must be another server.
 fn other_leader(own: &Status) -> Result<(u64, Peer), NotHere> {
     let leader = own.leader.filter(|leader| *leader != own.id).ok_or(NotHere { leader: None })?;
     let peer = own.members.get(&leader).map(|member| member.peer.clone());
     Ok((leader, peer.ok_or(NotHere { leader: Some(leader) })?))
 }
 
-/// Timeout for a snapshot. Megabytes normally take under a second, but a busy disk takes longer.
+/// Timeout for a Raft snapshot. A few megabytes normally take under 1 second, but a busy disk takes
+/// longer.
 const WITHIN: Duration = Duration::from_secs(20);
-/// The polling interval while waiting for a snapshot.
+/// Interval between polls while waiting for a Raft snapshot.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// Makes a snapshot and gives the index of the last entry in it. Done at once if nothing was
-/// applied since the last.
+/// Takes a Raft snapshot and returns the index of its last entry. Returns immediately if nothing
+/// has been applied since the previous snapshot.
 ///
 /// # Errors
-/// [`OperationError::Timeout`] if it is not there in time.
+/// Returns [`OperationError::Timeout`] if the snapshot does not complete in time.
 pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
     let wanted = server.ledger.status().applied_index.unwrap_or_default();
     let made = || server.ledger.status().snapshot_index.filter(|index| *index >= wanted);

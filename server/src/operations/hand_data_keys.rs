@@ -1,5 +1,5 @@
-//! Gives a server that is to vote the data keys of all epochs, each sealed to the key that an
-//! operator approved.
+//! Distributes the data keys of all epochs to a server that is being promoted to voter. Each is
+//! sealed to the key that an administrator approved.
 
 use std::collections::BTreeMap;
 
@@ -10,11 +10,11 @@ use muster_trust::sealing::SealingPublicKey;
 
 use super::{OperationError, Server};
 
-/// Seals the data keys to the server and puts them to the ledger, which takes them only for a
-/// server that is to vote.
+/// Seals all data keys to server `to` and commits them. The state machine accepts them only for a
+/// server that is being promoted to voter.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`] on a server that has no data keys itself.
+/// Returns [`OperationError::NotAVoter`] if this server has no data keys.
 pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
     let keys = server.keys()?;
     let recipient = recipient(server, to)?;
@@ -33,7 +33,7 @@ pub(super) struct Recipient {
     sealing_key: SealingPublicKey,
 }
 
-/// The server as the state knows it.
+/// Looks up the sealing key of server `id` in the state.
 pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, OperationError> {
     let known = server.ledger.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
     let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
@@ -43,7 +43,7 @@ pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, Operation
 }
 
 impl Recipient {
-    /// The key in the form in which the state holds it for this server.
+    /// Seals `key` to this recipient, in the form stored in the state.
     pub(super) fn seal(&self, fleet: &str, key: &DataKey) -> Result<Bytes, OperationError> {
         let context = WrapContext { fleet, server: &self.name };
         let sealed = hand_over(key, &context, &self.sealing_key).map_err(anyhow::Error::from)?;

@@ -1,5 +1,5 @@
-//! Imports an existing cluster from its PKI, a kubeconfig, or both. What the cluster itself says
-//! counts; a spec that contradicts it is refused.
+//! Imports an existing cluster from its PKI, a kubeconfig, or both. The cluster's own configuration
+//! is authoritative: a spec that contradicts it is rejected.
 
 use muster_cluster::claim::word;
 use muster_kubeadm::{
@@ -19,28 +19,29 @@ use super::{
     create_cluster::{self, Brought, Pki, PkiFiles},
 };
 
-/// What an operator brings.
+/// A request to import an existing cluster.
 pub struct Import {
-    /// What was written. Without pools, there are two: one of control planes, where those can be
-    /// added, and one of workers.
+    /// The user's spec. If it has no pools, a worker pool is added, plus a control plane pool if
+    /// control planes can join.
     pub spec: ClusterSpec,
-    /// The PKI, or nothing.
+    /// The cluster's PKI files. May be empty.
     pub files: PkiFiles,
-    /// The way to the cluster's API.
+    /// Credentials for the cluster's Kubernetes API.
     pub kubeconfig: Option<Kubeconfig>,
-    /// What was read from the cluster by that kubeconfig.
+    /// The configuration read from the cluster with that kubeconfig.
     pub found: Option<Survey>,
 }
 
-/// What to do when the reason for which only workers can be added is gone.
+/// Hint on how to enable control plane joins for a cluster imported as workers-only.
 const AGAIN: &str = "to add control planes once that is mended, delete the cluster in Muster and import it again, best before machines join";
 
-/// Creates the record. Also returns what the operator must know of the cluster as it is now, in
-/// sentences. These are not stored: they are mended in the cluster, where Muster does not see it.
+/// Creates the record of an imported cluster. Returns its ID and notes for the user about the
+/// cluster's current state. The notes are not stored, because Muster would not notice when their
+/// causes are fixed.
 ///
 /// # Errors
-/// If kubeadm did not make the cluster, what was brought does not fit together, or the cluster says
-/// otherwise.
+/// Fails if the cluster was not created by kubeadm, the PKI and kubeconfig do not match, or the
+/// spec contradicts the cluster.
 pub async fn run(
     server: &Server,
     request: Request,
@@ -70,7 +71,7 @@ pub async fn run(
     Ok((id, notes))
 }
 
-/// Fills in missing fields from the cluster, and refuses fields that contradict it.
+/// Fills in missing spec fields from the cluster, and rejects fields that contradict it.
 fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
     let differs = |field: &str, own: &str, theirs: &str| {
         OperationError::invalid(field, format!("is {own:?} here, but the cluster itself says {theirs:?}: leave it out"))
@@ -97,7 +98,8 @@ fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Re
     }
     let own = &mut spec.kubernetes;
     if own.endpoint.is_empty() {
-        // A kubeconfig may lead through a tunnel that only its owner has.
+        // Prefer the published endpoint: a kubeconfig may point at a tunnel that only its owner can
+        // use.
         own.endpoint = found.published_endpoint().unwrap_or_else(|| kubeconfig.server.clone());
     }
     if own.version.is_empty() || found.runs_other_release(&own.version) {
@@ -110,13 +112,13 @@ fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Re
     Ok(())
 }
 
-/// Whether two values say the same. A version's suffix does not count.
+/// Checks whether two values are equal, ignoring version suffixes.
 fn is_same(own: &str, theirs: &str) -> bool {
     let parse = |text| KubernetesVersion::parse(text).ok();
     own == theirs || parse(own).zip(parse(theirs)).is_some_and(|(own, theirs)| own.is_same_release(&theirs))
 }
 
-/// What the cluster can have, with the files that were brought.
+/// Determines whether control planes can be added to the cluster, given the imported PKI files.
 fn judge(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> Verdict {
     let has_keys = files.0.contains_key(file::SA_KEY);
     let mut verdict = found.verdict(has_keys);
@@ -136,7 +138,7 @@ fn judge(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> Verdict {
     verdict
 }
 
-/// A note if another cluster of the fleet has the same authority.
+/// Returns a note if another cluster in the fleet has the same CA.
 fn same_authority(state: &State, name: &str, files: &PkiFiles) -> Option<String> {
     let pins = pins_of_pem(files.0.get(file::CA_CRT)?).ok()?;
     let pins: Vec<String> = pins.iter().map(ToString::to_string).collect();
@@ -159,8 +161,9 @@ fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), Operat
     Err(OperationError::invalid("kubeconfig", problem))
 }
 
-/// The default pools of an imported cluster. An operator approves every machine. Control planes get
-/// the PKI over their stream, so that no further copy of the keys is stored in the cluster.
+/// Returns the default pools of an imported cluster. Every machine needs manual approval. Control
+/// planes receive the PKI over their agent stream, so that no further copy of the keys is stored in
+/// the cluster.
 fn pools(control_planes: bool) -> Vec<Pool> {
     let pool = |role: Role| Pool {
         certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },

@@ -1,4 +1,5 @@
-//! What one node must do now, as a pure function of the state. No secret is in it.
+//! Computes the work that a node's agent must do now, as a pure function of the state. Instructions
+//! contain no secrets.
 
 use muster_cluster::Requirements;
 use muster_cluster::certificates::{DEFAULT_LIFE_MS, RenewalSettings};
@@ -8,64 +9,67 @@ use muster_state::{
     record::{Cluster, Job, JobInput, JobKind, JobState, KeyAlgorithm, Origin},
 };
 
-/// The current instruction of a node.
+/// The current desired work for a node's agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instruction {
-    /// Attempt of the join.
+    /// Number of the current join attempt.
     pub attempt: u32,
-    /// Frozen node name; empty until admitted.
+    /// The node's name, fixed at admission. Empty until then.
     pub node_name: String,
-    /// Name of the cluster.
+    /// Name of the node's cluster.
     pub cluster: String,
-    /// Its Kubernetes version.
+    /// The cluster's Kubernetes version.
     pub kubernetes_version: String,
-    /// Where the node is.
+    /// The node's lifecycle phase.
     pub phase: Phase,
-    /// What is waited for.
+    /// Description of what the node is waiting for.
     pub message: String,
-    /// Run nothing new.
+    /// Whether the node is locked, so the agent must start no new jobs.
     pub hold: bool,
-    /// All is done.
+    /// Whether all join steps have succeeded.
     pub complete: bool,
-    /// Steps of the attempt in order, then tasks and orders that have not ended.
+    /// The steps of the current attempt in order, followed by unfinished tasks and orders.
     pub jobs: Vec<JobOf>,
-    /// Muster's servers that were removed, by number.
+    /// IDs of the Muster servers that have been removed.
     pub removed_servers: Vec<u64>,
-    /// For its preflight checks, until all is done. A rehearsed machine makes none.
+    /// Requirements for the preflight checks. `None` once the join is complete, and for simulated
+    /// machines.
     pub requirements: Option<Requirements>,
-    /// Without a TPM it is to make a lasting key in its firmware's variables.
+    /// Whether a machine without a TPM should create a device key in its firmware variables.
     pub wants_firmware_key: bool,
-    /// Its agent is to offer tunnels.
+    /// Whether the agent should offer tunnels to its cluster's API.
     pub wants_tunnel: bool,
 }
 
-/// One job of an instruction.
+/// One job of an [`Instruction`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JobOf {
-    /// Its id.
+    /// The job's ID.
     pub id: JobId,
-    /// The kind of work that the agent is to do.
+    /// The kind of work to do.
     pub kind: JobKind,
-    /// Step, task or order.
+    /// Whether the job is a step, a task or an order, with its parameters.
     pub input: JobInput,
-    /// For a job that makes the certificates of a control plane. In a join only a rehearsal reads
-    /// them: kubeadm has them from its own configuration.
+    /// Certificate settings, for a job that issues control plane certificates. During a join, only
+    /// simulated machines read them; kubeadm uses its own configuration.
     pub certificates: Option<RenewalSettings>,
-    /// The agent may run it now; a closed job waits for an earlier one, a permit, or the node's
-    /// unlocking. What it needs is released when it is open, and not before.
+    /// Whether the agent may run the job now. A closed job is waiting for an earlier job, a
+    /// maintenance permit, or the node to be unlocked. Its payload is released only once it is
+    /// open.
     pub open: bool,
-    /// Its success is committed.
+    /// Whether the job's success has been committed.
     pub done: bool,
 }
 
 impl JobOf {
-    /// Something has to be sent along: files, objects, secrets.
+    /// Checks whether the job is runnable and needs a payload (files, objects or secrets) sent with
+    /// it.
     pub fn needs_payload(&self) -> bool {
         super::payload::is_needed(self.kind) && self.open && !self.done
     }
 }
 
-/// The instruction for a node; `None` if there is no such node.
+/// Returns the current instruction for node `id`, or `None` if the node does not exist.
 pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
     let node = state.nodes.get(id)?;
     let place = node.placement();
@@ -100,12 +104,12 @@ pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
     })
 }
 
-/// What the cluster file says about new certificates. An imported cluster may have settings that
-/// its file does not repeat, so nothing is assumed for it.
+/// Returns the cluster file's settings for new certificates. No defaults are assumed for an
+/// imported cluster, which may have settings that its file omits.
 fn renewal_settings(cluster: &Cluster) -> RenewalSettings {
     let fields = &cluster.spec.kubeadm;
     let life_ms = certificate_lifetime(fields).and_then(|life| u64::try_from(life.as_millis()).ok());
-    // For kubeadm this feature gate wins over `encryptionAlgorithm`.
+    // In kubeadm, this feature gate overrides `encryptionAlgorithm`.
     let by_gate = (fields.cluster["featureGates"]["PublicKeysECDSA"] == true).then_some(KeyAlgorithm::EcdsaP256);
     RenewalSettings {
         key_algorithm: by_gate.or(cluster.spec.key_algorithm),

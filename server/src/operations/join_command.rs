@@ -1,5 +1,5 @@
-//! Prints a plain `kubeadm join` line, which works now or waits for its cluster. Otherwise says why
-//! there can be none.
+//! Generates a plain `kubeadm join` command for a machine without an agent. The command works
+//! immediately, or waits for its cluster's first control plane.
 
 mod configured;
 mod token;
@@ -26,35 +26,35 @@ use super::{
 };
 use crate::ledger::ProposeError;
 
-/// What line is wanted.
+/// A request for a join command.
 #[derive(Clone, Debug)]
 pub struct JoinCommandOrder {
-    /// What the machine joins as; `None`: as the cluster file says of that node, otherwise as a
-    /// worker.
+    /// The role to join as. `None` selects the node's role in the cluster file, or worker if it is
+    /// not listed.
     pub role: Option<Role>,
-    /// The one node that the line is for.
+    /// Name of the node that the command is restricted to, if any.
     pub node_name: Option<NodeName>,
-    /// How the machine finds the cluster.
+    /// How the machine discovers the cluster.
     pub discovery: Discovery,
-    /// How long it is to work.
+    /// Requested token lifetime, in milliseconds.
     pub ttl_ms: u64,
-    /// SPIFFE id of the operator.
+    /// SPIFFE ID of the requesting user.
     pub caller: String,
 }
 
-/// How a machine without an agent finds its cluster.
+/// The kubeadm discovery method of a machine without an agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Discovery {
-    /// By token: in `cluster-info`, which everybody must be allowed to read.
+    /// Token discovery through `cluster-info`, which must be publicly readable.
     Token,
-    /// In a file that this server serves, with the token beside it.
+    /// File discovery from this server over HTTPS, with the token passed separately.
     Https,
-    /// The same with the token in the URL and in the file.
+    /// File discovery over HTTPS, with the token embedded in the URL and in the file.
     HttpsEmbedded,
 }
 
 impl Discovery {
-    /// What the token of such a line is for.
+    /// Returns the token purpose for a join command with this discovery method.
     fn purpose(self, role: Role, name: Option<NodeName>) -> Purpose {
         match (self, name) {
             (Self::Token, Some(name)) => Purpose::NamedJoinCommand(role, name),
@@ -64,34 +64,35 @@ impl Discovery {
     }
 }
 
-/// A line, and how long it works.
+/// A generated join command and details of its token.
 pub struct PrintedJoinCommand {
-    /// The line.
+    /// The command line. Contains the token's secret.
     pub text: SecretText,
-    /// When the token expires, in milliseconds since the Unix epoch. `None` if its lifetime starts
-    /// only with the cluster's first control plane.
+    /// Expiry of the token, in Unix milliseconds. `None` if its lifetime starts only when the
+    /// cluster's first control plane is up.
     pub expires_ms: Option<u64>,
-    /// How long the token lives, milliseconds.
+    /// Lifetime of the token, in milliseconds.
     pub ttl_ms: u64,
-    /// Public part of its token.
+    /// The token's public ID.
     pub token: TokenId,
-    /// Tokens of earlier lines for the same node, which work no more.
+    /// Tokens of earlier join commands for the same node, which are no longer valid.
     pub replaced: Vec<TokenId>,
-    /// Who approves the certificate request of the machine.
+    /// The approver of the machine's certificate signing request.
     pub approval: Approval,
-    /// The line holds the fleet's root certificate.
+    /// Whether the command embeds the fleet's root CA certificate.
     pub brings_root: bool,
 }
 
-/// Who approves the certificate request of a machine that joins with a line.
+/// The approver of the kubelet's certificate signing request (CSR) when a machine uses a join
+/// command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum Approval {
-    /// Muster, the first one for the name that the line is for.
+    /// Muster approves the first CSR for the command's node name.
     Muster,
-    /// A person with kubectl, because the line names no node.
+    /// An administrator approves it with kubectl, because the command names no node.
     Person,
-    /// The cluster itself, for any name.
+    /// The cluster approves it automatically, for any node name.
     Cluster,
 }
 
@@ -105,11 +106,12 @@ impl Approval {
     }
 }
 
-/// A line that works now, or, before the cluster's first control plane is up, one that waits for
-/// it.
+/// Generates a join command for cluster `id`. If the cluster has no control plane yet, the command
+/// waits for one.
 ///
 /// # Errors
-/// If no such line can be had, and why.
+/// Fails if the node name is taken, the role or discovery method is not possible for this cluster,
+/// or the token cannot be created in time.
 pub async fn run(
     server: &Server,
     id: &ClusterId,
@@ -130,7 +132,7 @@ pub async fn run(
     // Commit a record of the recipient before anything is unsealed. Without a quorum, no secret is
     // released.
     server.ledger.propose(ReleaseJoinCommand { token: token.clone(), role, caller: order.caller }).await?;
-    // Read again: the certificate key may have been replaced while the token was waited for.
+    // Read again: the certificate key may have been replaced while waiting for the token.
     let cluster = self::cluster(server, id)?;
     let record = server.ledger.read(|state| state.bootstrap_tokens.get(&token).cloned());
     let record = record.ok_or_else(|| OperationError::NotNow(format!("token {token} was revoked meanwhile")))?;
@@ -151,7 +153,7 @@ pub async fn run(
     })
 }
 
-/// Refuses a name that belongs to a machine with an agent, which joins with its own token.
+/// Rejects a node name that belongs to a machine with an agent, which joins with its own token.
 fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> Result<(), Refusal> {
     match name.and_then(|name| Some((name, state.node_named(cluster, name)?))) {
         Some((name, holder)) => Err(Refusal::NameTaken { name: name.clone(), holder: holder.id.to_string() }),
@@ -159,8 +161,8 @@ fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> 
     }
 }
 
-/// The requested role, which must agree with the cluster file. Defaults to the node's role in the
-/// file, or else to worker.
+/// Returns the requested role, which must match the cluster file. Defaults to the node's role in
+/// the file, or else to worker.
 fn role(cluster: &Cluster, order: &JoinCommandOrder) -> Result<Role, OperationError> {
     let named = order.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
     match (order.role, named) {
@@ -176,7 +178,7 @@ fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
     Ok(server.ledger.read(|state| state.cluster(id).cloned()).map_err(crate::ledger::ProposeError::Refused)?)
 }
 
-/// Refuses a line that could not work with any token.
+/// Rejects a join command that could not work with any token.
 fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     let why = if !cluster.initialised {
@@ -194,7 +196,8 @@ fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), 
     Err(OperationError::NotNow(why))
 }
 
-/// Whether `cluster-info` is not public. Until that is observed, the spec decides.
+/// Checks whether `cluster-info` is not public. Falls back to the spec until the cluster has been
+/// observed.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,
@@ -202,7 +205,7 @@ fn is_closed(cluster: &Cluster) -> bool {
     }
 }
 
-/// Where this server serves the file, for a line that needs one.
+/// Returns where this server serves discovery files, or `None` for token discovery.
 fn place(server: &Server, discovery: Discovery) -> Result<Option<&DiscoveryPlace>, OperationError> {
     match (discovery, &server.places.discovery) {
         (Discovery::Token, _) => Ok(None),
@@ -255,7 +258,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cluster_whose_file_closes_cluster_info_gets_lines_by_file_alone() {
+    fn closed_cluster_info_requires_file_discovery() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         cluster.initialised = true;
         let order =
@@ -270,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_named_line_is_for_what_the_cluster_file_says_of_that_node() {
+    fn named_join_command_uses_role_from_cluster_file() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         let pool = cluster.spec.pools.iter_mut().find(|pool| pool.role == Role::ControlPlane).unwrap();
         pool.nodes.push(muster_cluster::NamedNode::new(NodeName::parse("control-2").unwrap()));

@@ -1,5 +1,6 @@
-//! The preflight checks that a machine cannot do itself: version skew with its cluster, clock
-//! offset from the server, and its address against the cluster's subnets and other machines.
+//! Server-side preflight checks, which a machine cannot run itself: version skew with its cluster,
+//! clock offset from the server, and address conflicts with the cluster's subnets or other
+//! machines.
 
 use std::net::IpAddr;
 
@@ -14,17 +15,19 @@ use muster_state::{
 
 use super::{cluster_version::FIELD, requirements};
 
-/// The name by which `ignorePreflightErrors` switches the checks of [`address_problem`] off.
+/// The `ignorePreflightErrors` name that disables the checks in [`address_problem`].
 const ADDRESS_CHECK: &str = "NodeAddress";
 
-/// kubelet certificates are backdated by five minutes; beyond that a new one is not valid yet on
-/// the machine.
+/// Maximum clock offset, in milliseconds. kubelet certificates are backdated by 5 minutes; with a
+/// larger offset, a new one is not yet valid on the machine.
 const CLOCK_OFFSET_MAX_MS: i64 = 4 * 60 * 1000;
 
-/// The findings by which an agent says why it knows no version of kubeadm or the kubelet.
+/// The preflight findings with which an agent reports that the kubeadm or kubelet version is
+/// unavailable.
 const NO_VERSION: [&str; 3] = ["KubeadmMissing", "KubeletMissing", "VersionUnknown"];
 
-/// The problem that holds a machine back, or an empty text.
+/// Returns the clock or version problem that blocks a machine from joining, or an empty string if
+/// there is none.
 pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     if report.clock_offset_ms.abs() > CLOCK_OFFSET_MAX_MS {
         let (seconds, how) = (report.clock_offset_ms / 1000, "`timedatectl set-ntp true`, or chrony");
@@ -33,7 +36,7 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
              one whose `date -u` is wrong"
         );
     }
-    // The agent's own finding holds the machine back, and says better why.
+    // The agent's own finding already blocks the machine, and is more specific.
     if NO_VERSION.iter().any(|check| report.finding(check).is_some_and(|finding| finding.fatal)) {
         return String::new();
     }
@@ -43,10 +46,11 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     }
 }
 
-/// Why the address of a machine that has not joined can't work in its cluster. `attached` are the
-/// cluster's nodes whose agents are there: the record of a dead one may be of this very machine.
+/// Returns the reason an unjoined machine's address cannot work in its cluster, if any. `attached`
+/// must contain only nodes with a connected agent, because a stale record may belong to this same
+/// machine.
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
-    // A rehearsed machine may have invented addresses.
+    // A simulated machine may have fake addresses.
     let place = node.placement().filter(|_| !node.rehearsed && !node.has_joined())?;
     let needs = requirements::of(cluster, node, place);
     if needs.ignores(ADDRESS_CHECK) {
@@ -60,9 +64,10 @@ fn claimed(node: &Node) -> Vec<IpAddr> {
     node.facts.addresses.iter().filter_map(|address| address.parse().ok()).collect()
 }
 
-/// Holds a machine back only as long as the subnets can be changed.
+/// Reports a machine address inside the cluster's subnets, but only while the subnets can still be
+/// changed.
 fn in_a_subnet(cluster: &Cluster, node: &Node) -> Option<String> {
-    // The first is that of the default route. Later ones may be the network plugin's.
+    // The first address is that of the default route. Later ones may belong to the network plugin.
     let address = claimed(node).first().copied().filter(|_| !cluster.initialised)?;
     let problem = unusable_address(&cluster.spec, address)?;
     Some(format!(
@@ -71,8 +76,8 @@ fn in_a_subnet(cluster: &Cluster, node: &Node) -> Option<String> {
     ))
 }
 
-/// Finds an address for etcd and the API server that another machine has too, while both have
-/// one of their own. Virtual machines with a NAT adapter are like that.
+/// Reports an etcd and API server address that another machine also has, when both have a unique
+/// address too. This is typical of virtual machines with a NAT adapter.
 fn shared<'a>(node: &Node, address: IpAddr, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     let own = claimed(node);
     let only_in = |one: &[IpAddr], other: &[IpAddr]| {
@@ -99,7 +104,7 @@ fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
     let cluster = parse("cluster", &spec.kubernetes.version)?;
     let kubeadm = parse("kubeadm", &report.kubeadm_version)?;
     let kubelet = parse("kubelet", &report.kubelet_version)?;
-    // It could not read the configuration that Muster writes for this cluster.
+    // This kubeadm could not parse the configuration that Muster writes for the cluster.
     if kubeadm.minor() < cluster.config_api().first_minor() {
         return Err(format!("kubeadm {kubeadm} is too old for the cluster's {cluster}: install that version"));
     }
@@ -118,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_version_that_does_not_fit_is_named_with_the_one_to_install() {
+    fn version_skew_error_names_version_to_install() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.34.3".into();
         for (kubeadm, kubelet) in [("v1.30.1", "v1.30.1"), ("v1.34.3", "v1.30.1"), ("v1.36.2", "v1.36.2")] {
@@ -130,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_version_is_left_to_the_agents_finding_and_holds_a_machine_back_without_one() {
+    fn missing_version_blocks_unless_agent_finding_is_fatal() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.36.2".into();
         let mut report = Preflight { kubelet_version: "v1.36.2".into(), ..Preflight::default() };

@@ -1,5 +1,5 @@
-//! A voter's keys: the fleet's data keys and CA keys. A learner has none. When the state gives this
-//! server keys, or a new epoch begins, they are replaced as a whole, without a restart.
+//! A voter's decrypted keys: the fleet's data keys and CA keys. A learner has none. When this
+//! server is given keys or a new epoch begins, the whole set is replaced without a restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,20 +15,20 @@ use tokio::sync::watch;
 
 use super::sealed_secret::Secret;
 
-/// The keys that a voter decrypts, seals and signs with. They may be replaced, so hold them for one
-/// operation only.
+/// The keys with which a voter encrypts, decrypts and signs. They may be replaced at any time, so
+/// hold them for one operation only.
 #[derive(Debug)]
 pub struct Keys {
-    /// Opens and seals secrets.
+    /// Encrypts and decrypts secrets with the data keys.
     pub sealer: Sealer,
-    /// Signs certificates.
+    /// The fleet's CAs, which sign certificates.
     pub pki: FleetPki,
-    /// The root for which these keys were loaded, and the start of the CA rotation if one was in
-    /// progress.
+    /// The root CA for which these keys were loaded, and the start time of the CA rotation if one
+    /// was in progress.
     of: (Bytes, Option<u64>),
 }
 
-/// The keys of one server, present or not; cheap to clone.
+/// A shared holder of this server's current [`Keys`], which is empty on a learner. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Keyring {
     server: u64,
@@ -37,27 +37,28 @@ pub struct Keyring {
 }
 
 impl Keyring {
-    /// An empty keyring of the server with this Raft id.
+    /// Creates an empty keyring for the server with Raft ID `server`.
     pub fn new(server: u64, own: Arc<OwnKeys>) -> Self {
         Self { server, own, keys: Arc::new(watch::Sender::new(None)) }
     }
 
-    /// The server's own keys, which open what is wrapped for it.
+    /// Returns the server's own keys, which unwrap its copies of the data keys.
     pub fn own(&self) -> &Arc<OwnKeys> {
         &self.own
     }
 
-    /// The fleet's keys, if this server has them.
+    /// Returns the fleet's keys, if this server has them.
     pub fn keys(&self) -> Option<Arc<Keys>> {
         self.keys.borrow().clone()
     }
 
-    /// Reloads the keys from the state if they have changed, or if the CA certificates need
-    /// renewal. Returns whether this server has keys. With a passphrase it may block for a third of
-    /// a second.
+    /// Reloads the keys from the state if they have changed or the CA certificates need renewal.
+    /// Returns whether this server has keys. With a passphrase seal key, this may block for about
+    /// 300 ms.
     ///
     /// # Errors
-    /// If the server's own keys do not open them; nothing is changed then.
+    /// Returns an error if the server's own keys cannot decrypt the fleet's keys. The keyring is
+    /// then unchanged.
     pub fn refresh(&self, fleet: &Fleet, now_ms: u64) -> anyhow::Result<bool> {
         if self.keys().is_some_and(|keys| keys.is_of(fleet) && !keys.pki.is_due(now_ms)) {
             return Ok(true);
@@ -70,8 +71,8 @@ impl Keyring {
 }
 
 impl Keys {
-    /// Whether these keys are current. Data keys are identified by their epochs, and CA keys by the
-    /// root.
+    /// Checks whether these keys match `fleet`. Data keys are identified by their epochs, and CA
+    /// keys by the root.
     fn is_of(&self, fleet: &Fleet) -> bool {
         let same_authorities = self.of == authorities_of(fleet);
         self.sealer.epochs().eq(fleet.epochs.keys().copied())
@@ -84,14 +85,14 @@ fn authorities_of(fleet: &Fleet) -> (Bytes, Option<u64>) {
     (fleet.root.clone(), fleet.former.as_ref().map(|former| former.since_ms))
 }
 
-/// Decrypts the fleet's keys with a server's own keys. Returns `None` unless it has a data key for
-/// every epoch.
+/// Decrypts the fleet's keys with a server's own keys. Returns `None` unless the server has a data
+/// key for every epoch.
 ///
-/// The state holds the CAs' original certificates. If these are not valid at `now_ms`, or expire
-/// soon, each voter reissues them for itself. The copies differ in nothing that verifiers check.
+/// The state holds the original CA certificates. If they are not valid at `now_ms`, or expire soon,
+/// each voter reissues them locally. The reissued copies are equivalent for verifiers.
 ///
 /// # Errors
-/// If they are the wrong ones, or a record is damaged.
+/// Returns an error if `own` cannot decrypt the data keys, or a stored record is corrupt.
 pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::Result<Option<Keys>> {
     let (mut data_keys, name) = (Vec::new(), server.to_string());
     for (epoch, servers) in &fleet.epochs {
@@ -122,10 +123,11 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
     Ok(Some(Keys { sealer, pki, of: authorities_of(fleet) }))
 }
 
-/// The public half of the fleet's authorities.
+/// Returns the fleet's CA certificates as trust anchors, including the previous CAs during a
+/// rotation.
 ///
 /// # Errors
-/// If what is stored of them does not fit together.
+/// Returns an error if the stored certificates do not form a valid CA hierarchy.
 pub fn anchors(fleet: &Fleet) -> anyhow::Result<FleetAnchors> {
     let of = |root: &Bytes, intermediates: &BTreeMap<String, Bytes>| {
         let intermediate = |role: Role| Some(CertificateDer::from(intermediates.get(role.as_str())?.0.clone()));
@@ -161,7 +163,7 @@ mod tests {
         state.fleet.unwrap()
     }
 
-    /// What the founder does for server 2: every data key, sealed to its sealing key.
+    /// Seals every data key to server 2's sealing key, as the first server would.
     fn hand_all(fleet: &mut Fleet, from: &Keys, to: &OwnKeys) {
         for epoch in from.sealer.epochs() {
             let context = WrapContext { fleet: fleet.id.as_str(), server: "2" };
@@ -172,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_without_keys_gets_them_when_they_are_handed_over_and_opens_what_the_founder_sealed() {
+    fn new_voter_decrypts_secrets_after_receiving_data_keys() {
         let (founder, second) = (mk_own(1), mk_own(2));
         let mut fleet = mk_fleet(&founder);
         let (first, ring) = (Keyring::new(1, founder), Keyring::new(2, Arc::clone(&second)));
@@ -188,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_epoch_replaces_the_keys_of_whoever_was_given_it_and_no_one_elses() {
+    fn new_epoch_replaces_keys_only_for_its_recipients() {
         let founder = mk_own(1);
         let mut fleet = mk_fleet(&founder);
         let ring = Keyring::new(1, Arc::clone(&founder));
@@ -201,7 +203,7 @@ mod tests {
         fleet.epochs.insert(2, [(1, Bytes(stored.to_bytes()))].into());
         ring.refresh(&fleet, NOW_MS).unwrap();
         assert_eq!(ring.keys().unwrap().sealer.epoch(), 2);
-        // What is in hand stays usable for its operation.
+        // Keys that are already held stay usable for their operation.
         assert_eq!(before.sealer.epoch(), 1);
         let mut without = fleet.clone();
         without.epochs.insert(3, [(9, Bytes(vec![2]))].into());
@@ -209,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wrong_key_opens_nothing_and_changes_nothing() {
+    fn wrong_seal_key_fails_and_leaves_keyring_empty() {
         let founder = mk_own(1);
         let fleet = mk_fleet(&founder);
         let ring = Keyring::new(1, mk_own(2));

@@ -17,21 +17,23 @@ use crate::peers::backend::SignError;
 
 /// A node's request for its kubelet's client certificate.
 pub struct KubeletCertificateAsk {
-    /// The node.
+    /// The requesting node's ID.
     pub node: NodeId,
     /// Fingerprint of the identity key that the node presented in TLS.
     pub key: Digest,
-    /// The join attempt.
+    /// Number of the join attempt.
     pub attempt: u32,
-    /// PKCS#10, DER, of the kubelet's key.
+    /// Certificate signing request for the kubelet's key, in PKCS#10 DER.
     pub csr: Bytes,
 }
 
-/// Verifies the node's request, commits the audit record, then signs. Returns the certificate in
-/// DER. Only the public key is taken from the request: the subject comes from the node's record.
+/// Verifies the node's request, commits an audit record, then signs the kubelet's client
+/// certificate. Returns it in DER. Only the public key is taken from the request: the subject comes
+/// from the node's record.
 ///
 /// # Errors
-/// [`SignError::Refused`] unless the node is starting a join under a name that no Ready Node has.
+/// Returns [`SignError::Refused`] unless the node is starting a join under a name that no Ready
+/// Node has.
 pub async fn issue(server: &Server, ask: KubeletCertificateAsk) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
     let KubeletCertificateAsk { node, key, attempt, csr } = ask;
@@ -60,8 +62,9 @@ pub async fn issue(server: &Server, ask: KubeletCertificateAsk) -> Result<Bytes,
     Ok(Bytes(certificate.to_vec()))
 }
 
-/// Returns the shortest lifetime that the cluster's own signer may give. Patches and manual edits
-/// change it without the cluster file, so the control planes report theirs.
+/// Returns the shortest certificate lifetime that the cluster's own signer may use. Patches and
+/// manual edits can override the cluster file, so the values that the control planes report are
+/// included.
 fn lifetime(state: &State, cluster: &Cluster) -> Duration {
     let reports = state.control_planes(&cluster.id).filter_map(|node| node.preflight.as_ref());
     let observed = reports.filter_map(|report| parse_signing_duration(&report.signing_duration));

@@ -1,5 +1,5 @@
-//! Parses the PKCS#10 of a cluster's certificate request for the approval rules. Nothing is decided
-//! here.
+//! Parses the PKCS#10 request in a Kubernetes `CertificateSigningRequest`, as input for the
+//! approval rules.
 
 use muster_state::{Digest, csr::CsrContent};
 use rustls_pki_types::{CertificateSigningRequestDer, pem::PemObject};
@@ -12,17 +12,18 @@ use x509_parser::{
     prelude::FromDer,
 };
 
-/// Longest PKCS#10 that is looked into, bytes of PEM: with an RSA-4096 key and many addresses it
-/// has 4 KiB.
+/// Maximum size of a PEM request that is parsed, in bytes. One with an RSA-4096 key and many
+/// addresses takes 4 KiB.
 const PEM_MAX: usize = 64 * 1024;
 
-/// SHA-256 of the PKCS#10, as it was posted.
+/// Returns the SHA-256 of the PEM request, exactly as it was submitted.
 #[must_use]
 pub fn digest(pem: &[u8]) -> Digest {
     Digest(Sha256::digest(pem).into())
 }
 
-/// `None` unless it is one PKCS#10 in PEM with nothing else around it, signed with its own key.
+/// Extracts the subject and names from a PEM certificate request. Returns `None` unless `pem` holds
+/// exactly one PKCS#10 request with a valid self-signature.
 #[must_use]
 pub fn content(pem: &[u8]) -> Option<CsrContent> {
     if pem.len() > PEM_MAX {

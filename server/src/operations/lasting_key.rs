@@ -1,4 +1,4 @@
-//! Verifies the signatures of a machine's lasting key.
+//! Verifies signatures made with a machine's device key.
 
 use muster_state::{Digest, NodeId, record::ProvedKey};
 use muster_trust::lasting::{LastingKeyProof, Subject};
@@ -6,14 +6,15 @@ use muster_trust::lasting::{LastingKeyProof, Subject};
 use super::{Server, enrol_machine::Claims, signing::Renewal};
 use crate::peers::backend::SignError;
 
-/// Returns the lasting key that signed an enrolment, if any. The caller must check the nonce.
+/// Verifies and returns the device key that signed an enrolment, if any. The caller must check the
+/// nonce.
 pub(super) fn of_enrolment(claims: &Claims) -> Result<Option<ProvedKey>, SignError> {
     let Claims { nonce, fleet, csr_der, sealing_key, lasting_key, .. } = claims;
     let Some(proof) = lasting_key else { return Ok(None) };
     verify(proof, Subject::Enrolment { fleet, nonce, csr: csr_der, sealing_key }).map(Some)
 }
 
-/// Returns the lasting key that signed a node's next key, if any.
+/// Verifies and returns the device key that signed a node's renewed identity key, if any.
 pub(super) fn of_renewal(server: &Server, node: &NodeId, renewal: &Renewal) -> Result<Option<ProvedKey>, SignError> {
     let Some(proof) = &renewal.lasting_key else { return Ok(None) };
     let leaf = server.ledger.read(|state| state.nodes.get(node)?.identity.certificate.as_ref()?.chain.first().cloned());

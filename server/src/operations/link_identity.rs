@@ -1,6 +1,6 @@
-//! The leader's credentials for a cluster's API server and etcd. They are a certificate from
-//! the cluster's CA, whose key is decrypted only for this and then wiped, or the credentials in an
-//! imported cluster's kubeconfig.
+//! The leader's credentials for a cluster's API server and etcd. They are either a certificate
+//! issued by the cluster's CA, or the credentials in an imported cluster's kubeconfig. The CA key
+//! is decrypted only to sign, and is then zeroed.
 
 use anyhow::Context as _;
 use muster_kubeadm::link_rbac::GROUP;
@@ -15,24 +15,26 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use super::{Server, sealed_secret::Secret};
 
-/// The lifetime of an administrator certificate.
+/// Lifetime of an administrator certificate, in milliseconds.
 const ADMINISTRATOR_LIFETIME_MS: u64 = 5 * 60 * 1000;
-/// The only group whose rights do not depend on RBAC, which may be what needs repair.
+/// The only group that bypasses RBAC, which may itself need repair.
 const ADMINISTRATORS: &str = "system:masters";
 
 /// Credentials for an API server, held in memory only.
 #[derive(Debug)]
 pub enum LinkCredential {
-    /// By a client certificate.
+    /// A TLS client certificate and its key.
     Certificate(TlsIdentity),
-    /// By a bearer token.
+    /// A bearer token.
     Token(SecretText),
 }
 
-/// The credentials for the API server; `None` if there is neither a kubeconfig nor the CA's key.
+/// Returns the leader's credentials for the cluster's API server, or `None` if Muster has neither a
+/// kubeconfig nor the CA key.
 ///
 /// # Errors
-/// If this server has no keys, or what is stored of the cluster does not fit together.
+/// Returns an error if this server has no data keys, or the cluster's stored credentials or CA are
+/// invalid.
 pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCredential>> {
     if let Some(credentials) = &cluster.credentials {
         return Ok(Some(shown(&open(server, cluster, credentials)?.login)?));
@@ -41,11 +43,11 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
         .map(LinkCredential::Certificate))
 }
 
-/// Issues a five-minute administrator certificate, and logs its purpose. Without the CA's key it
-/// returns the credentials of the kubeconfig, if there is one.
+/// Issues a 5-minute administrator certificate and logs its `purpose`. Without the CA key, returns
+/// the kubeconfig's credentials, if any.
 ///
 /// # Errors
-/// As [`issue`].
+/// Returns the same errors as [`issue`].
 pub fn issue_for_administrator(
     server: &Server,
     cluster: &Cluster,
@@ -59,11 +61,11 @@ pub fn issue_for_administrator(
     Ok(Some(LinkCredential::Certificate(identity)))
 }
 
-/// A one-hour client certificate for the cluster's etcd, which accepts any certificate from its CA.
-/// Held in memory only. `None` if Muster does not have that CA's key.
+/// Issues a 1-hour client certificate for the cluster's etcd, which accepts any certificate from
+/// its CA. It is held in memory only. Returns `None` if Muster does not have the etcd CA key.
 ///
 /// # Errors
-/// If this server has no keys, or what is stored of the authority does not fit together.
+/// Returns an error if this server has no data keys, or the stored etcd CA is invalid.
 pub fn issue_for_etcd(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<TlsIdentity>> {
     certified_by(server, cluster, (file::ETCD_CA_CRT, file::ETCD_CA_KEY), GROUP, LINK_LIFETIME_MS)
 }
@@ -89,10 +91,11 @@ fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow
     Ok(Kubeconfig::parse(&text)?)
 }
 
-/// The credentials in a kubeconfig.
+/// Converts a kubeconfig's user credentials into a [`LinkCredential`].
 ///
 /// # Errors
-/// If its certificate or key cannot be parsed. Both were checked when the kubeconfig was read.
+/// Returns an error if the certificate or key cannot be parsed. Both were validated when the
+/// kubeconfig was read.
 pub fn shown(login: &Login) -> anyhow::Result<LinkCredential> {
     match login {
         Login::Token(token) => Ok(LinkCredential::Token(token.clone())),
@@ -105,20 +108,20 @@ pub fn shown(login: &Login) -> anyhow::Result<LinkCredential> {
     }
 }
 
-/// The authorities that the API server's certificate may come from, PEM.
+/// Returns the PEM bundle of CAs that may sign the API server's certificate.
 #[must_use]
 pub fn authority(cluster: &Cluster) -> Option<&str> {
     pem(cluster, file::CA_CRT)
 }
 
-/// The authorities that the certificates of etcd's members may come from, PEM.
+/// Returns the PEM bundle of CAs that may sign the certificates of etcd members.
 #[must_use]
 pub fn etcd_authority(cluster: &Cluster) -> Option<&str> {
     pem(cluster, file::ETCD_CA_CRT)
 }
 
-/// Whether the leader can certify itself for the cluster's etcd: it is the cluster's own, and its
-/// authority's key is here.
+/// Checks whether Muster has the cluster's etcd CA certificate and key, so that the leader can
+/// issue itself an etcd client certificate.
 #[must_use]
 pub fn has_etcd_key(cluster: &Cluster) -> bool {
     cluster.keys.contains_key(file::ETCD_CA_KEY) && etcd_authority(cluster).is_some()

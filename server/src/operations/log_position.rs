@@ -10,14 +10,16 @@ fn context(node: &NodeId) -> SecretContext<'_> {
     SecretContext { cluster: "", kind: "log-position", object: node.as_str(), revision: 1 }
 }
 
-/// Seals a position together with the state's time. `None` on a learner, which has no keys.
+/// Seals a log position for `node`, together with the state's current time. Returns `None` on a
+/// learner, which has no keys.
 pub fn seal(server: &Server, node: &NodeId, position: LogPosition) -> Option<Vec<u8>> {
     let plain = serde_json::to_vec(&(position, server.ledger.now_ms())).ok()?;
     serde_json::to_vec(&server.keys().ok()?.sealer.seal(&context(node), &plain).ok()?).ok()
 }
 
-/// Returns the position and the state's time at which it was sealed, in Unix milliseconds. `None`
-/// if it is damaged, forged, from another node or fleet, or sealed with a retired key.
+/// Decrypts a sealed log position, and returns it with the state's time at sealing, in Unix
+/// milliseconds. Returns `None` if it is corrupt, forged, from another node or fleet, or sealed
+/// with a retired key.
 pub fn open(server: &Server, node: &NodeId, sealed: &[u8]) -> Option<(LogPosition, u64)> {
     let plain = server.keys().ok()?.sealer.open(&context(node), &serde_json::from_slice(sealed).ok()?).ok()?;
     serde_json::from_slice(&plain).ok()

@@ -1,4 +1,4 @@
-//! Stores a cluster's manifests, sealed, and opens them for whoever applies them.
+//! Validates a cluster's manifests, stores them sealed, and decrypts them when they are applied.
 
 use anyhow::Context as _;
 use muster_cluster::claim;
@@ -15,18 +15,18 @@ use crate::ledger::ProposeError;
 
 const FIELD: &str = "spec.manifests";
 
-/// Manifests that were read and checked, and are not stored yet.
+/// Manifests that have been parsed and validated but not stored yet.
 pub struct Checked {
     files: Vec<String>,
     objects: Objects,
     packed: Zeroizing<Vec<u8>>,
 }
 
-/// Reads files, each given as its name and its content. Call it before anything else of a cluster
-/// file is stored, so that a fault in them leaves all as it was.
+/// Parses and validates manifest files, given as `(name, content)` pairs. Call this before storing
+/// any other part of a cluster file, so that an invalid manifest changes nothing.
 ///
 /// # Errors
-/// [`OperationError::Invalid`], which names the file.
+/// Returns [`OperationError::Invalid`], naming the invalid file.
 pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<Checked, OperationError> {
     if files.len() > limits::MANIFEST_FILES_MAX {
         return Err(OperationError::invalid(FIELD, format!("may name {} files at most", limits::MANIFEST_FILES_MAX)));
@@ -36,14 +36,14 @@ pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<Checked, O
         let objects = Objects::read(names.iter().zip(&files).map(|(name, (_, text))| (name.as_str(), text.as_str())))?;
         Ok::<_, String>(Checked { packed: objects.pack()?, files: names, objects })
     };
-    // Megabytes of YAML: not on a thread that serves streams.
+    // Parsing megabytes of YAML would block the async runtime.
     let checked = tokio::task::spawn_blocking(read).await.context("reading manifests")?;
     checked.map_err(|problem| OperationError::invalid(FIELD, problem))
 }
 
 impl Checked {
-    /// How they differ from those that the cluster has, in a line without their content. `None` if
-    /// they are the same.
+    /// Returns a one-line summary of how these manifests differ from the cluster's, without their
+    /// content, or `None` if they are equal.
     fn change(&self, server: &Server, cluster: &Cluster) -> anyhow::Result<Option<String>> {
         let list = |files: &[String]| if files.is_empty() { "(none)".to_owned() } else { files.join(", ") };
         let before = cluster.manifests().map_or(&[][..], |manifests| &manifests.files);
@@ -54,11 +54,11 @@ impl Checked {
         Ok(differs.then(|| format!("{FIELD}: objects in {} have changed", list(before))))
     }
 
-    /// Stores them in the place of the cluster's own, if they differ. Returns the difference.
-    /// `request` is that of the call which they came with.
+    /// Replaces the cluster's manifests with these if they differ, and returns a summary of the
+    /// change. `request` identifies the API call that supplied them.
     ///
     /// # Errors
-    /// If the cluster is gone, or the log does not take them.
+    /// Returns an error if the cluster no longer exists or the proposal fails.
     pub async fn store(
         self,
         server: &Server,
@@ -70,18 +70,18 @@ impl Checked {
         let revision = cluster.manifests.map_or(0, |manifests| manifests.secret.revision) + 1;
         let secret = Secret::Manifests(id).seal(&server.keys()?.sealer, revision, &self.packed)?;
         let objects = u32::try_from(self.objects.expose().len()).unwrap_or(u32::MAX);
-        // The call's own id belongs to the command that stores the spec.
+        // The call's own request ID is used by the command that stores the spec.
         let request = Request { id: format!("{}/manifests", request.id), ..request };
         let command = SetManifests { cluster: id.clone(), files: self.files, objects, secret };
         server.ledger.propose_for(request, command).await?;
         Ok(Some(change))
     }
 
-    /// Stores them after the spec that they came with was applied, and adds their difference to
-    /// what that has done. A dry run stores nothing.
+    /// Stores the manifests after their spec has been applied, and adds the change to `applied`. A
+    /// dry run stores nothing.
     ///
     /// # Errors
-    /// As [`Checked::store`].
+    /// Returns the same errors as [`Checked::store`].
     pub async fn apply(
         self,
         server: &Server,
@@ -107,10 +107,10 @@ impl Checked {
     }
 }
 
-/// The objects of a cluster's manifests; none if it has none.
+/// Decrypts and returns the objects in a cluster's manifests. The result is empty if it has none.
 ///
 /// # Errors
-/// If this server has no keys, or what is stored can't be opened.
+/// Returns an error if this server has no data keys or the stored manifests cannot be decrypted.
 pub fn open(server: &Server, cluster: &Cluster) -> anyhow::Result<Objects> {
     let Some(manifests) = cluster.manifests() else { return Ok(Objects::default()) };
     let packed = Secret::Manifests(&cluster.id).open(&server.keys()?.sealer, &manifests.secret)?;

@@ -1,4 +1,5 @@
-//! Mints a bootstrap token: random and sealed here, recorded by the ledger.
+//! Creates bootstrap tokens. The secret is generated and sealed here, then committed to the state
+//! store.
 
 use anyhow::anyhow;
 use muster_kubeadm::token::BootstrapToken;
@@ -6,10 +7,11 @@ use muster_state::{ClusterId, TokenId, command::MintBootstrapToken, record::Purp
 
 use super::{OperationError, Server, sealed_secret::Secret};
 
-/// Lifetime of a node's own token: the slowest join seen takes 23 minutes by kubeadm's own limits.
+/// Lifetime of a node's own bootstrap token, in milliseconds. With kubeadm's timeouts, the slowest
+/// observed join takes 23 minutes.
 pub const NODE_TOKEN_TTL_MS: u64 = 60 * 60 * 1000;
 
-/// Records a new token and replies with its public id.
+/// Creates and commits a new bootstrap token, and returns its public ID.
 pub async fn run(
     server: &Server,
     cluster: &ClusterId,

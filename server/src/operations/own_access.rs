@@ -1,14 +1,14 @@
-//! Keeps operators from locking themselves out by mistake.
+//! Prevents users from accidentally locking themselves out.
 
 use muster_state::State;
 
 use super::OperationError;
 
-/// Refuses a change that revokes the caller's own access. The last administrator is left to the
-/// state, which refuses that itself.
+/// Rejects a change that revokes the caller's own access. The last administrator is not checked
+/// here, because the state machine rejects that case.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] with the way out.
+/// Returns [`OperationError::NotNow`], with instructions on how to proceed.
 pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), OperationError> {
     if caller != revoked || state.is_last_administrator(caller) {
         return Ok(());

@@ -1,5 +1,5 @@
-//! What a step needs on its machine: files, configuration, objects. Made only after a `Release` has
-//! committed, and handed on only to be sealed to the node's own key.
+//! Builds a job's payload: the files and configuration that it needs on the machine. A payload is
+//! built only after a `Release` has been committed, and is sent only sealed to the node's own key.
 
 mod init;
 mod join;
@@ -19,31 +19,31 @@ pub(crate) use node_inputs::NodeSettings;
 
 use super::{Server, sealed_secret::Secret};
 
-/// The directory for Muster's own files during a join. /run is kept in memory.
+/// Directory for Muster's temporary files during a join. `/run` is memory-backed.
 const RUN_DIR: &str = "/run/muster";
 
-/// What a step needs. Secret as a whole.
+/// The files and settings that a job needs on its machine. The whole payload is secret.
 #[derive(Default)]
 pub struct Payload {
-    /// Files to write.
+    /// The files to write on the machine.
     pub files: Vec<File>,
-    /// Which of them is kubeadm's configuration.
+    /// Path of the kubeadm configuration file among `files`.
     pub config_path: String,
-    /// Values to blank out of output.
+    /// Secret values to redact from the job's output.
     pub scrub: Vec<Zeroizing<String>>,
     /// Whether the agent must request the kubelet's client certificate first.
     pub needs_kubelet_certificate: bool,
 }
 
-/// A file for a machine.
+/// A file to write on a machine.
 pub struct File {
-    /// Absolute path.
+    /// Absolute path on the machine.
     pub path: String,
-    /// Permission bits.
+    /// Unix permission bits.
     pub mode: u32,
-    /// What is in it.
+    /// The file's content.
     pub content: Zeroizing<Vec<u8>>,
-    /// Removed when the attempt has ended.
+    /// Whether the file is deleted when the join attempt ends.
     pub transient: bool,
 }
 
@@ -54,7 +54,7 @@ impl File {
     }
 }
 
-/// The records a payload is made from, taken out of the state at once.
+/// The records that a payload is built from, copied in one consistent read of the state.
 struct Records {
     cluster: Cluster,
     node: Node,
@@ -63,12 +63,12 @@ struct Records {
     job: Job,
 }
 
-/// Whether a job of that kind has a payload.
+/// Checks whether jobs of this kind have a payload.
 pub(super) fn is_needed(kind: JobKind) -> bool {
     kind.is_join_call() || kind == JobKind::Adopt
 }
 
-/// The payload of one job of a node.
+/// Builds the payload for one job of a node.
 pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
     let records = records(server, node, job)?;
     match records.job.kind {
@@ -106,7 +106,7 @@ impl Records {
     }
 }
 
-/// The kubeadm form of a stored token.
+/// Decrypts a stored bootstrap token into kubeadm's format.
 pub(super) fn open_token(server: &Server, record: &BootstrapToken) -> anyhow::Result<token::BootstrapToken> {
     let keys = server.keys()?;
     let secret = Secret::BootstrapToken(&record.cluster, &record.id).open_text(&keys.sealer, &record.secret)?;
@@ -114,7 +114,7 @@ pub(super) fn open_token(server: &Server, record: &BootstrapToken) -> anyhow::Re
     token::BootstrapToken::parse(&whole).context("a stored bootstrap token is malformed")
 }
 
-/// The certificate key of the present join window.
+/// Decrypts the certificate key of the cluster's current join window.
 pub(super) fn open_certificate_key(
     server: &Server,
     id: &ClusterId,

@@ -1,5 +1,5 @@
-//! Verifies an applicant's proof that it holds the key of its certificate request, and optionally a
-//! token.
+//! Verifies that a joining machine or server holds the private key of its certificate request, and
+//! optionally a token.
 
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{Bytes, Digest, Refusal, State, TokenId, command::RecordTokenMisuse};
@@ -12,37 +12,38 @@ use muster_trust::{
 use super::Server;
 use crate::peers::backend::SignError;
 
-/// The signed request of a machine that enrols, or of a host that wants to become a server.
+/// The signed request of an enrolling machine or a joining server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProofAsk {
-    /// The signed bytes, as they came.
+    /// The signed statement, exactly as received.
     pub statement: Bytes,
-    /// The signature over them, by the key of the certificate request in them.
+    /// The signature over `statement`, made with the key of the certificate request that it
+    /// contains.
     pub signature: Bytes,
-    /// A token that it holds.
+    /// Proof that the sender holds a token, if it has one.
     pub token: Option<TokenProof>,
-    /// Address it came from.
+    /// The address that the request came from.
     pub from: String,
 }
 
-/// What a statement asks for, whoever makes it.
+/// The statement fields common to machines and servers.
 pub(super) struct StatementFields<'a> {
     pub(super) fleet: &'a str,
-    /// PKCS#10, DER.
+    /// Certificate signing request, in PKCS#10 DER.
     pub(super) csr_der: &'a [u8],
     /// HPKE public key.
     pub(super) sealing_key: &'a [u8],
 }
 
-/// Who has proved itself.
+/// The identity established by a valid proof.
 pub(super) struct ProvenIdentity {
-    /// SHA-256 of its identity key's SPKI.
+    /// SHA-256 of the identity key's SPKI.
     pub(super) key: Digest,
-    /// The token that it holds, and the SHA-256 of that token's public key.
+    /// The presented token's ID, and the SHA-256 of that token's public key.
     pub(super) token: Option<(TokenId, Digest)>,
 }
 
-/// Refuses a statement that does not contain this stream's nonce.
+/// Rejects a statement that does not contain this stream's nonce.
 pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignError> {
     if answered == nonce {
         return Ok(());
@@ -50,8 +51,8 @@ pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
     Err(SignError::Statement("the statement answers another challenge; start again".to_owned()))
 }
 
-/// Checks everything that could keep the certificate from being signed, before a token is used for
-/// it.
+/// Verifies a proof. Checks everything that could prevent certificate issuance, before a token is
+/// spent.
 pub(super) fn verify(
     server: &Server,
     purpose: Purpose,
@@ -85,8 +86,8 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
     Ok((token.id.as_str().into(), Digest(key)))
 }
 
-/// Refuses with `unknown` before anything is written, unless the state knows the token or the key:
-/// anybody can make those up.
+/// Fails with `unknown` unless the state contains the token or key. Runs before anything is written
+/// to the log, since anyone can make those up.
 pub(super) async fn check_known(
     server: &Server,
     is_known: impl Fn(&State) -> bool + Copy + Send,
@@ -95,7 +96,7 @@ pub(super) async fn check_known(
     if server.ledger.read(is_known) {
         return Ok(());
     }
-    // It may have been made a moment ago, at another server.
+    // The token may have just been created through another server.
     match server.ledger.linearizable_read(is_known).await {
         Ok(true) => Ok(()),
         Ok(false) => Err(unknown.into()),
@@ -103,8 +104,8 @@ pub(super) async fn check_known(
     }
 }
 
-/// Records that somebody presented a spent, expired or revoked token. Operators must learn of that,
-/// and the refusal itself leaves no record.
+/// Records that a spent, expired or revoked token was presented. Administrators need to know, and
+/// the refusal itself leaves no record.
 pub(super) async fn tell_of_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };

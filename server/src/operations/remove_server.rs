@@ -11,15 +11,16 @@ use muster_state::{
 use super::{OperationError, Server, own_access};
 use crate::ledger::Status;
 
-/// A voter that has not answered for this long is not counted on: ten times a slow heartbeat.
+/// Time in milliseconds after which a silent voter counts as unreachable: 10 times a slow
+/// heartbeat.
 pub const ANSWERS_WITHIN_MS: u64 = 3_000;
 
-/// Removes a server; a retry of the same request has no further effect. `seen` is the leader's view
-/// of the group, since only the leader knows who answers.
+/// Removes a server. Retrying the same request has no further effect. `seen` must be the leader's
+/// view of the group, since only the leader tracks which voters are reachable.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] if too few voters would remain or the calling `operator` would lose
-/// access, unless forced.
+/// Returns [`OperationError::NotNow`] if quorum would be lost or the calling user would lose
+/// access, unless the removal is forced.
 pub async fn run(
     server: &Server,
     seen: &Status,
@@ -35,16 +36,16 @@ pub async fn run(
     Ok(())
 }
 
-/// Checks that enough of the remaining voters answer for a quorum.
+/// Checks that the voters remaining after `leaving` is removed have a reachable quorum.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] with the figures.
+/// Returns [`OperationError::NotNow`] with the numbers of reachable and required voters.
 pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(), OperationError> {
     let is_removed = |id: &u64| state.servers.get(id).is_some_and(|server| server.standing.is_removed());
     let remaining: BTreeSet<u64> = status.voters().filter(|id| *id != leaving && !is_removed(id)).collect();
     let votes = status.members.get(&leaving).is_some_and(|member| member.voter);
     let is_gone = state.servers.get(&leaving).is_some_and(|server| match server.standing {
-        // Rejecting a pending server, or repeating a removal, cannot cost the quorum.
+        // Rejecting a pending server or repeating a removal cannot break quorum.
         ServerStanding::Pending | ServerStanding::Removed { .. } => true,
         ServerStanding::Learner | ServerStanding::Voter => false,
     });
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn a_voter_goes_only_if_those_that_remain_are_a_majority_that_answers() {
+    fn voter_removal_requires_reachable_quorum() {
         let answers = |id, silence_ms| mk_member(id, true, Some(0), silence_ms);
         let all = mk_status(1, [answers(1, Some(0)), answers(2, Some(100)), answers(3, Some(100))]);
         assert_eq!(refused(&all, 3), None);
@@ -108,14 +109,14 @@ mod tests {
     }
 
     #[test]
-    fn the_only_voter_is_called_so() {
+    fn only_voter_cannot_be_removed() {
         let status = mk_status(1, [mk_member(1, true, Some(0), Some(0)), mk_member(2, false, Some(0), Some(0))]);
         let why = refused(&status, 1).unwrap();
         assert!(why.contains("server 1 is the only voter: promote another"), "{why}");
     }
 
     #[test]
-    fn a_learner_or_a_stranger_goes_at_any_time() {
+    fn non_voter_removal_skips_quorum_check() {
         let status = mk_status(
             1,
             [

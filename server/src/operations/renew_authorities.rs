@@ -1,5 +1,5 @@
-//! Keeps the CA certificates of clusters without machines valid until their machines arrive. They
-//! may have been issued with a wrong clock.
+//! Keeps the CA certificates of uninitialised clusters valid until their first machine arrives. The
+//! certificates may have been issued while the clock was wrong.
 
 use anyhow::Context as _;
 use muster_secrets::pki::{ClusterAuthority, ClusterPki};
@@ -12,11 +12,11 @@ use muster_state::{
 use super::{OperationError, Server, cluster_pki, sealed_secret::Secret};
 use crate::ledger::ProposeError;
 
-/// Certifies the authorities of clusters without machines anew where that is due, under the same
-/// keys, so that pins hold.
+/// Reissues the CA certificates of uninitialised clusters where needed. The keys are reused, so
+/// pins stay valid.
 ///
 /// # Errors
-/// If this server can't sign, or the log does not take it.
+/// Returns an error if this server cannot sign or the proposal fails.
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     let (keys, now_ms) = (server.keys()?, server.ledger.clock_ms());
     let waits = |cluster: &&Cluster| cluster.origin == Origin::Created && !cluster.initialised;
@@ -27,7 +27,8 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
             continue;
         }
         match server.ledger.propose(RenewAuthorities { cluster: cluster.id, certificates }).await {
-            // A machine has joined meanwhile, or the cluster is gone.
+            // A refusal means that a machine has joined in the meantime, or the cluster was
+            // deleted.
             Ok(()) | Err(ProposeError::Refused(_)) => {}
             Err(err) => return Err(err.into()),
         }
@@ -61,7 +62,7 @@ mod tests {
     };
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn authorities_that_a_clock_in_1970_made_are_valid_when_the_machines_come_and_their_pins_hold() {
+    async fn cas_issued_with_wrong_clock_are_renewed_keeping_pins() {
         let founded = Founded::start(UrlSettings::default()).await;
         let server = &founded.server;
         let request = |id: &str| muster_state::Request {
@@ -75,7 +76,7 @@ mod tests {
         run(server).await.unwrap();
         assert_eq!(cluster().certificates, made.certificates, "they are good");
 
-        // What a server with such a clock would have made of the same keys.
+        // Simulate a server with a wrong clock reissuing the certificates for the same keys.
         let sealer = &server.keys().unwrap().sealer;
         let old = renewed(sealer, &made, server.ledger.clock_ms() + 20 * 366 * 24 * 3600 * 1000).unwrap();
         let command = RenewAuthorities { cluster: id.clone(), certificates: old.clone() };

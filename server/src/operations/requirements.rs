@@ -1,5 +1,5 @@
-//! What a cluster requires of one of its machines: the part of kubeadm's configuration that the
-//! preflight checks need. No secret is in it.
+//! Derives a cluster's requirements for one machine: the parts of the kubeadm configuration that
+//! the preflight checks need. They contain no secrets.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -16,21 +16,22 @@ use super::payload::NodeSettings;
 const ETCD_DIR: &str = "/var/lib/etcd";
 /// kubeadm's default for the controller manager's `flex-volume-plugin-dir`.
 const VOLUME_PLUGIN_DIR: &str = "/usr/libexec/kubernetes/kubelet-plugins/volume/exec";
-/// The last minor version whose kubeadm was seen to mount that folder.
+/// The last Kubernetes minor version whose kubeadm is known to mount the volume plugin directory.
 const VOLUME_PLUGINS_UNTIL: u32 = 34;
-/// The kubelet's flags that Muster sets for each node.
+/// The kubelet flags that Muster sets for each node.
 const OF_NODE: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
 
 /// kubeadm's default for `imageRepository`.
 const IMAGE_REPOSITORY: &str = "registry.k8s.io";
-/// etcd's ports for clients and for peers.
+/// etcd's client and peer ports.
 const ETCD_PORTS: [u16; 2] = [2379, 2380];
-/// The most ports of etcd that a machine tries: both of seven members.
+/// Maximum number of etcd endpoints that a machine probes: both ports of 7 members.
 const ETCD_MAX: usize = 14;
-/// How the files begin that kubeadm or Muster write among the certificates.
+/// Name prefixes of the files that kubeadm or Muster write to the PKI directory.
 const OF_PKI: [&str; 5] = ["/ca.", "/sa.", "/front-proxy-", "/apiserver", "/etcd"];
 
-/// As [`of`], and the ports of the members of etcd that a control plane will join.
+/// Returns the requirements from [`of`], plus the endpoints of the etcd members that a control
+/// plane will join.
 pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
     let mut needs = of(cluster, node, place);
     if !needs.etcd_dir.is_empty() {
@@ -47,7 +48,7 @@ pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, place: &
     needs
 }
 
-/// The requirements for a node that was admitted to `cluster`.
+/// Returns the requirements for a node that was admitted to `cluster`.
 pub(super) fn of(cluster: &Cluster, node: &Node, place: &Placement) -> Requirements {
     let (spec, fields) = (&cluster.spec, &cluster.spec.kubeadm);
     let pool = spec.pool(&place.pool);
@@ -56,7 +57,8 @@ pub(super) fn of(cluster: &Cluster, node: &Node, place: &Placement) -> Requireme
     let own = if is_control_plane && !cluster.initialised { &fields.init } else { &fields.join };
     let registration = &own["nodeRegistration"];
     let kubelet_flag = |name| flag(&registration["kubeletExtraArgs"], name);
-    // An imported cluster has settings that the cluster file may lack, and patches change any.
+    // An imported cluster may have settings that the cluster file lacks, and patches can override
+    // any setting.
     let is_unpatched = own["patches"]["directory"].is_null();
     let is_all_known = cluster.origin == Origin::Created && is_unpatched;
     let kubelet_is = |field: &str, value: Value, is_usual: bool| {
@@ -78,7 +80,7 @@ pub(super) fn of(cluster: &Cluster, node: &Node, place: &Placement) -> Requireme
         stage: stage(cluster, place),
         pod_subnet: text(&fields.cluster["networking"]["podSubnet"])
             .unwrap_or_else(|| spec.kubernetes.pod_subnet.clone()),
-        // kubeadm checks it only where it finds its cluster by a token and an IP address.
+        // On workers, kubeadm checks IP forwarding only for token discovery with an IP endpoint.
         forwarding_is_optional: !(is_control_plane || by_token && spec.endpoint_host().parse::<IpAddr>().is_ok()),
         paths: text(&own["patches"]["directory"]).into_iter().collect(),
         ..Requirements::default()
@@ -130,20 +132,22 @@ fn stage(cluster: &Cluster, place: &Placement) -> Stage {
     }
 }
 
-/// `HOST:PORT` of a URL that has both.
+/// Returns the `HOST:PORT` of a URL, or `None` if it has no port.
 fn authority(url: &Value) -> Option<String> {
     let authority = url.as_str()?.split_once("://")?.1.split('/').next()?.rsplit('@').next()?;
     authority.rsplit_once(':')?.1.parse::<u16>().ok().map(|_| authority.to_owned())
 }
 
-/// The files and folders that a control plane must bring, each once. A patch can change any flag.
+/// Returns the files and directories that must already exist on a control plane, without
+/// duplicates. Paths in flags are skipped if there are patches, which can change any flag.
 fn of_control_planes(fields: &KubeadmFields, is_unpatched: bool) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let all = volumes(fields).chain(host_files(fields).into_iter().filter(|_| is_unpatched));
     all.filter(|path| !is_written_by_the_join(path) && seen.insert(path.clone())).collect()
 }
 
-/// The host paths of extra volumes without which the kubelet starts no Pod of the control plane.
+/// Returns the host paths of extra volumes that must exist for the kubelet to start the control
+/// plane Pods.
 fn volumes(fields: &KubeadmFields) -> impl Iterator<Item = String> {
     let components = ["apiServer", "controllerManager", "scheduler"].into_iter();
     let volumes = components.flat_map(|component| list(&fields.cluster[component]["extraVolumes"]));
@@ -151,8 +155,8 @@ fn volumes(fields: &KubeadmFields) -> impl Iterator<Item = String> {
     must_exist.filter_map(|volume| text(&volume["hostPath"]))
 }
 
-/// Whether kubeadm or Muster may make this path: the folders of Kubernetes, a kubeconfig, or
-/// one of kubeadm's certificates and keys.
+/// Checks whether kubeadm or Muster may create `path`: a Kubernetes directory, a kubeconfig, or one
+/// of kubeadm's certificates and keys.
 fn is_written_by_the_join(path: &str) -> bool {
     let Some(rest) = path.trim_end_matches('/').strip_prefix("/etc/kubernetes") else { return false };
     let is_of_pki = |name: &str| name.is_empty() || OF_PKI.iter().any(|start| name.starts_with(start));

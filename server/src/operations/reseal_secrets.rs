@@ -13,12 +13,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::{OperationError, Server, sealed_secret::Secret};
 
-/// Runs until no secret is sealed with an older data key. A secret that changes meanwhile is
-/// skipped and checked again.
+/// Re-encrypts secrets until none is sealed with an older data key. A secret that changes
+/// concurrently is skipped and checked again.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`] on a server without data keys, [`OperationError::NotNow`] on one
-/// that has not opened the present one.
+/// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
+/// [`OperationError::NotNow`] if it has not loaded the current one yet.
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
         let (epoch, old) =
@@ -41,8 +41,8 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
     }
 }
 
-/// One batch of secrets that are sealed with an older data key. It fits one entry of the log,
-/// because it is one secret, or no longer than the longest secret.
+/// Returns one batch of secrets that are sealed with an older data key. The batch fits in one log
+/// entry: it is a single secret, or no larger than the maximum secret size.
 fn old(state: &State) -> Vec<(SecretName, SealedSecret)> {
     let present = state.fleet.as_ref().map_or(0, |fleet| fleet.epoch);
     let old = state.secrets().filter(|(_, secret)| secret.sealed.epoch < present);
@@ -61,7 +61,8 @@ fn old(state: &State) -> Vec<(SecretName, SealedSecret)> {
 /// `true` once none does.
 ///
 /// # Errors
-/// If the log does not take them. The epochs may have changed meanwhile; it may be tried again.
+/// Returns an error if the proposal fails, for example because the epochs changed concurrently. The
+/// call can be retried.
 pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
     let own = server.keyring.own();
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return Ok(false) };
@@ -69,7 +70,7 @@ pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
     let context = WrapContext { fleet: fleet.id.as_str(), server: &name };
     let (mut keys, mut changed) = (std::collections::BTreeMap::new(), false);
     for (epoch, copies) in &fleet.epochs {
-        // A server that does not vote has none.
+        // Only voters have copies.
         let Some(bytes) = copies.get(&server.id) else { return Ok(true) };
         let stored = StoredDataKey::from_bytes(&bytes.0).map_err(anyhow::Error::from)?;
         let copy = if stored.needs_the_key_before(own, &context, *epoch) {

@@ -1,5 +1,5 @@
-//! Builds the state of a restored fleet from a backup: a new id and a new data key, under the same
-//! root.
+//! Builds the state of a restored fleet from a backup, with a new ID and a new data key under the
+//! same root CA.
 
 use std::collections::BTreeMap;
 
@@ -12,24 +12,25 @@ use rustls_pki_types::CertificateDer;
 
 use super::sealed_secret::Secret;
 
-/// A fleet ready to go on.
+/// A fleet restored from a backup, ready to start.
 #[derive(Debug)]
 pub struct Restored {
-    /// What its first server begins with.
+    /// The initial state of the fleet's first server.
     pub state: State,
-    /// Its new id.
+    /// The restored fleet's new ID.
     pub fleet: FleetId,
-    /// The id of the fleet that was backed up.
+    /// The ID of the fleet that was backed up.
     pub old_fleet: String,
-    /// What machines know as `muster.ca`; as before.
+    /// The root CA pin, which machines have as `muster.ca`. A restore does not change it.
     pub pin: String,
 }
 
-/// Makes the new fleet of a backup's contents. `seal_key` and `server` are those of its first
-/// server.
+/// Builds a new fleet from a backup's contents. `seal_key` and `server` are the seal key and ID of
+/// its first server.
 ///
 /// # Errors
-/// If a secret does not open with the backup's keys, or the root has run out.
+/// Returns an error if a secret cannot be decrypted with the backup's keys, or the root CA has
+/// expired.
 pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) -> anyhow::Result<Restored> {
     let Contents { head, keys, state, audit: _, snapshots: _ } = contents;
     let fleet = FleetId(uuid::Uuid::new_v4().to_string());
@@ -58,7 +59,7 @@ pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) ->
     Ok(Restored { state, fleet, old_fleet: head.fleet, pin: pki.anchors()?.pin().to_string() })
 }
 
-/// New intermediates under the backup's root, and the key of that root.
+/// Issues new intermediate CAs under the backup's root CA, and returns them with the root's key.
 fn authorities(state: &State, old: &Sealer, id: &FleetId, now_ms: u64) -> anyhow::Result<(FleetPki, SecretBytes)> {
     let fleet = state.fleet.as_ref().context("there is no fleet in it")?;
     let sealed = fleet.keys.get("root").context("it has no key of the fleet's root")?;

@@ -1,5 +1,5 @@
-//! Rotates the fleet's root and intermediates. This is needed after a compromised voter was
-//! removed, because it knew their keys.
+//! Rotates the fleet's root and intermediate CAs. This is needed after removing a compromised
+//! voter, because it had their keys.
 
 use anyhow::Context as _;
 use muster_secrets::pki::Successor;
@@ -13,26 +13,28 @@ use muster_trust::{Anchor, ServerVerifier};
 
 use super::{OperationError, Server, sealed_secret::Secret};
 
-/// Nodes that are named; further ones are counted.
+/// Maximum number of nodes listed by name. The rest are only counted.
 const NAMED_MAX: usize = 20;
 
 /// The progress of a CA rotation.
 #[derive(Debug, Default)]
 pub struct RotationStatus {
-    /// Since when there are two sets of authorities; `None`: there is one.
+    /// Start time of the rotation in Unix milliseconds, or `None` if no rotation is in progress.
     pub since_ms: Option<u64>,
-    /// Pin of the root before.
+    /// Pin of the previous root CA.
     pub former_pin: String,
-    /// Servers that do not present a certificate from the new CAs yet, or do not answer.
+    /// Servers that do not present a certificate from the new CAs yet, or are unreachable.
     pub servers_behind: Vec<u64>,
-    /// Machines whose certificate is of the old ones: how many, and the first of them by name.
+    /// The number of machines that still have a certificate from the old CAs, and the names of the
+    /// first few.
     pub nodes_behind: (usize, Vec<String>),
 }
 
-/// Starts a rotation: creates new CAs, which are trusted alongside the current ones.
+/// Starts a CA rotation by creating new CAs, which are trusted alongside the current ones.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`]; a refusal if they are being exchanged already.
+/// Returns [`OperationError::NotAVoter`] on a learner, or a refusal if a rotation is already in
+/// progress.
 pub async fn run(server: &Server, request: Request) -> Result<(), OperationError> {
     let (keys, now_ms) = (server.keys()?, server.ledger.clock_ms());
     let fleet = server.ledger.read(|state| state.fleet.clone()).context("the fleet was not founded")?;
@@ -46,11 +48,11 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
     Ok(())
 }
 
-/// Finishes a rotation: certificates from the former CAs are no longer accepted.
+/// Finishes a CA rotation, after which certificates from the previous CAs are no longer accepted.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] while a server or a machine would be cut off by it, unless it is done
-/// by force.
+/// Returns [`OperationError::NotNow`] if a server or machine would be locked out, unless `force` is
+/// set.
 pub async fn finish(server: &Server, request: Request, force: bool) -> Result<(), OperationError> {
     if !force {
         let RotationStatus { servers_behind, nodes_behind: (nodes, names), .. } = standing(server).await?;
@@ -74,10 +76,11 @@ pub async fn finish(server: &Server, request: Request, force: bool) -> Result<()
     Ok(())
 }
 
-/// How far it has come, as the state and the other servers show it.
+/// Returns the progress of the CA rotation, based on the state and on the certificates that the
+/// other servers present.
 ///
 /// # Errors
-/// If the old root can't be read.
+/// Currently never fails: an unreachable server is reported in `servers_behind`.
 pub async fn standing(server: &Server) -> Result<RotationStatus, OperationError> {
     let anchors = server.anchors.get();
     let Some(former) = anchors.former() else { return Ok(RotationStatus::default()) };
@@ -105,7 +108,7 @@ mod tests {
     use crate::operations::{founded::Founded, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn a_new_server_keeps_its_authorities_while_it_reads_the_log_from_before_its_time() {
+    async fn new_server_ignores_old_cas_while_replaying_log() {
         let founded = Founded::start(UrlSettings::default()).await;
         let founder = &founded.server;
         let later =

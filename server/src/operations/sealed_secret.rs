@@ -1,4 +1,5 @@
-//! Seals and opens the secrets in records. Defines the associated data for each kind of secret.
+//! Encrypts and decrypts the secrets in state records, and defines the associated data for each
+//! kind of secret.
 
 use anyhow::Context as _;
 use muster_state::{ClusterId, SecretName, TokenId, record::SealedSecret};
@@ -6,8 +7,8 @@ use zeroize::Zeroizing;
 
 use muster_secrets::seal::{Sealer, SecretContext};
 
-/// What a sealed secret is; with its revision this is its associated data (fleet, epoch and format
-/// are the sealer's).
+/// The identity of a sealed secret. Together with the secret's revision, it forms the AEAD
+/// associated data; the sealer adds the fleet, epoch and format.
 #[derive(Clone, Copy, Debug)]
 pub enum Secret<'a> {
     /// A private key of the fleet's PKI, by role.
@@ -16,13 +17,13 @@ pub enum Secret<'a> {
     ClusterKey(&'a ClusterId, &'a str),
     /// The certificate key of a cluster's join window.
     CertificateKey(&'a ClusterId),
-    /// The kubeconfig of a cluster that was brought in.
+    /// The kubeconfig of an imported cluster.
     Credentials(&'a ClusterId),
     /// The secret part of a bootstrap token.
     BootstrapToken(&'a ClusterId, &'a TokenId),
     /// The manifests of a cluster.
     Manifests(&'a ClusterId),
-    /// The private key of a snapshot of etcd, by its id.
+    /// The private key of an etcd snapshot, by key ID.
     SnapshotKey(&'a ClusterId, &'a str),
 }
 
@@ -54,18 +55,19 @@ impl Secret<'_> {
         SecretContext { cluster, kind, object, revision }
     }
 
-    /// Seals it at a revision.
+    /// Encrypts `plain` as the given `revision` of this secret.
     pub fn seal(self, sealer: &Sealer, revision: u64, plain: &[u8]) -> anyhow::Result<SealedSecret> {
         let sealed = sealer.seal(&self.context(revision), plain).with_context(|| format!("sealing {self:?}"))?;
         Ok(SealedSecret { revision, sealed })
     }
 
-    /// Opens it. Call only for a server's own work, or after a committed `Release`.
+    /// Decrypts the secret. Call only for the server's own use, or after a `Release` has been
+    /// committed.
     pub fn open(self, sealer: &Sealer, secret: &SealedSecret) -> anyhow::Result<Zeroizing<Vec<u8>>> {
         sealer.open(&self.context(secret.revision), &secret.sealed).with_context(|| format!("opening {self:?}"))
     }
 
-    /// Opens one that is text.
+    /// Decrypts the secret and decodes it as UTF-8.
     pub fn open_text(self, sealer: &Sealer, secret: &SealedSecret) -> anyhow::Result<Zeroizing<String>> {
         let plain = self.open(sealer, secret)?;
         let text = std::str::from_utf8(&plain).with_context(|| format!("{self:?} is not text"))?;

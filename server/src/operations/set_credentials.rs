@@ -1,4 +1,4 @@
-//! Replaces the kubeconfig of an imported cluster, as needed when its credentials expire.
+//! Replaces the kubeconfig of an imported cluster, for example before its credentials expire.
 
 use muster_secrets::pki::kubeconfig::Kubeconfig;
 use muster_secrets::seal::Sealer;
@@ -11,10 +11,11 @@ use muster_state::{
 use super::{OperationError, Server, link_identity, sealed_secret::Secret};
 use crate::ledger::ProposeError;
 
-/// Replaces them.
+/// Replaces the stored kubeconfig of imported cluster `id`.
 ///
 /// # Errors
-/// If the kubeconfig is of another cluster or has run out, or Muster made the cluster.
+/// Returns [`OperationError::Invalid`] if the kubeconfig has expired or belongs to another cluster,
+/// or if the cluster was not imported.
 pub async fn run(
     server: &Server,
     request: Request,
@@ -35,7 +36,7 @@ pub async fn run(
     Ok(server.ledger.propose_for(request, SetCredentials { cluster: id.clone(), credentials }).await?)
 }
 
-/// A kubeconfig as a cluster's record holds it.
+/// Seals a kubeconfig for storage in a cluster's record.
 pub(crate) fn seal(
     sealer: &Sealer,
     cluster: &ClusterId,

@@ -28,11 +28,11 @@ use crate::{ledger::ProposeError, peers::backend::SignError};
 pub struct Renewal {
     /// Fingerprint of the identity key that the node presented in TLS.
     pub key: Digest,
-    /// Generation that is being renewed.
+    /// The key generation that is being renewed.
     pub generation: u64,
-    /// PKCS#10, DER, of the new key.
+    /// Certificate signing request for the new key, in PKCS#10 DER.
     pub csr: Bytes,
-    /// The lasting key's signature of the new key.
+    /// The device key's signature over the new key.
     pub lasting_key: Option<LastingKeyProof>,
 }
 
@@ -51,11 +51,11 @@ impl From<NotAVoter> for SignError {
     }
 }
 
-/// Issues a node's certificate, and returns it with the generation of its key. The log keeps the
-/// first one, so that two servers signing at once return the same.
+/// Issues a node's certificate, and returns it with the generation of its key. The first committed
+/// certificate wins, so that two servers signing concurrently return the same one.
 ///
 /// # Errors
-/// [`SignError`].
+/// Returns a [`SignError`] if the request is invalid or refused, or this server cannot sign.
 pub async fn certify(server: &Server, node: NodeId, renewal: Option<Renewal>) -> Result<(u64, Certificate), SignError> {
     let (generation, key, csr) = match renewal {
         Some(renewal) => bind_next(server, &node, renewal).await?,
@@ -82,13 +82,13 @@ fn wrong(error: impl std::fmt::Display) -> SignError {
     SignError::Request(error.to_string())
 }
 
-/// Binds a node's next key.
+/// Binds a node's next key, and returns its generation, fingerprint and CSR.
 async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
     let Renewal { key, generation, ref csr, .. } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(wrong)?;
     let has_key =
         server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).is_some()))?;
-    // If the key is not the node's, the command below refuses it.
+    // If the key does not belong to the node, the command below is refused.
     let lasting_key = if has_key { super::lasting_key::of_renewal(server, node, &renewal)? } else { None };
     // Check before binding the key: a bound key that cannot be certified would block all others.
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(wrong)?;
@@ -101,11 +101,12 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     }
 }
 
-/// A step's payload, sealed to its node. Call it only after the release has committed. Returns
-/// `None` if the payload cannot be built; the step is then recorded as failed, with the reason.
+/// Builds a step's payload and seals it to the node. Call only after the release has been
+/// committed. If the payload cannot be built, records the step as failed and returns `None`.
 ///
 /// # Errors
-/// [`SignError::Unavailable`] if this server has no keys, or the failure could not be recorded.
+/// Returns [`SignError::Unavailable`] if this server has no keys, or the failure could not be
+/// recorded.
 pub async fn payload(
     server: &Server,
     node: &NodeId,
@@ -118,7 +119,7 @@ pub async fn payload(
         Err(err) => format!("what this step needs can't be made: {err:#}"),
     };
     tracing::error!(%node, step = %step.id, %why, "a step has failed");
-    // The machine has received nothing, so it is as its earlier steps left it.
+    // The machine has received nothing, so it is still in the state that earlier steps left.
     let has_run = |job: &Job| job.failures > 0 || job.state != JobState::Waiting;
     let is_resumed = step.kind.is_resumable()
         && server.ledger.read(|state| state.nodes.get(node)?.job(&step.id).map(has_run)) == Some(true);
@@ -141,7 +142,8 @@ fn sealed(
     seal_to(&key, &context.encode_to_vec(), &payload).context("sealing a payload")
 }
 
-/// The bytes that are sealed. The message is wiped with them as far as prost lets it.
+/// Encodes a payload for sealing. The returned buffer is zeroed on drop; the intermediate prost
+/// message is not.
 fn encode(payload: Payload) -> Zeroizing<Vec<u8>> {
     let file = |file: File| WireFile {
         path: file.path,

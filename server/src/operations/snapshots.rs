@@ -1,12 +1,14 @@
-//! Snapshots of clusters' etcd (docs/snapshots.md).
+//! etcd snapshots of clusters (see docs/snapshots.md).
 //!
-//! In reading order: `take` asks a control plane for one, `receive` takes its pieces, `verify`
-//! test-decrypts them, `store` is this server's disk, `keep` fetches copies and deletes what is not
-//! wanted, `source` reads one from here or from another server, `export` decrypts it for an
-//! operator. The rules are the state's:
-//! [`muster_state::etcd_snapshots`].
+//! - `take` requests a snapshot from a control plane.
+//! - `receive` accepts its chunks, and `verify` test-decrypts them.
+//! - `store` holds the snapshots on this server's disk.
+//! - `keep` fetches missing copies and deletes unneeded ones.
+//! - `source` reads a snapshot from the local disk or another server.
+//! - `export` decrypts a snapshot for a user.
 //!
-//! Absent on purpose: plaintext on a server's disk, and a snapshot's bytes in the log.
+//! The scheduling and retention rules are in [`muster_state::etcd_snapshots`]. Snapshots are never
+//! stored in plaintext on a server's disk, and their bytes never enter the Raft log.
 
 mod export;
 mod keep;

@@ -1,5 +1,5 @@
-//! Starts a new data key epoch, after a server was removed or at an operator's request. New secrets
-//! use the new key; existing ones are re-encrypted separately.
+//! Starts a new data key epoch, after a server was removed or at an administrator's request. New
+//! secrets use the new key; existing ones are re-encrypted separately.
 
 use std::collections::BTreeMap;
 
@@ -12,18 +12,18 @@ use super::{
 };
 
 /// Generates a data key, seals it to every voter that has the current one, and proposes it. Returns
-/// the new epoch. If the voters change meanwhile, the command is refused and may be retried. With a
-/// `request`, a retry does not start a second epoch.
+/// the new epoch. If the voters change concurrently, the command is refused and may be retried.
+/// With a `request`, a retry does not start a second epoch.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`] on a server that has no data keys, [`OperationError::NotNow`] on
-/// one that has to leave: neither must know the new one.
+/// Returns [`OperationError::NotAVoter`] if this server has no data keys, and
+/// [`OperationError::NotNow`] if it is being removed. In both cases it must not learn the new key.
 pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =
         server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));
-    // The server that generates a key knows it. If this server is removed after this check, the
-    // command is refused because the holders have changed.
+    // The server that generates the key has seen it, so it must be a holder. If it is removed after
+    // this check, the command is refused because the holders have changed.
     if !holders.contains(&server.ledger.status().id) {
         let why =
             "this server is not one of those that hold data keys from now on; another voter has to start the epoch";

@@ -1,4 +1,4 @@
-//! Builds a backup, after its release to the operator's key has been committed.
+//! Builds a backup encrypted to a user's key, after its release has been committed.
 
 use anyhow::Context as _;
 use muster_secrets::backup::{Archive, Head};
@@ -10,17 +10,18 @@ use sha2::{Digest as _, Sha256};
 use super::{OperationError, Server, audit_log};
 use crate::history::History;
 
-/// The name of each cluster that has snapshots of etcd, and these, oldest first.
+/// Cluster names, each with its etcd snapshots, oldest first. Clusters without snapshots are
+/// omitted.
 pub type ClusterSnapshots = Vec<(String, Vec<Snapshot>)>;
 
 /// Builds a backup from one consistent copy of the state, taken at or after the release. It
-/// contains everything that was acknowledged before the call, and the keys of these snapshots.
+/// contains every write acknowledged before the call, and the keys of the returned etcd snapshots.
 pub async fn run(
     server: &Server,
     request: Request,
     public: &SealingPublicKey,
 ) -> Result<(Archive, ClusterSnapshots), OperationError> {
-    // Check first, so that no release is recorded that this server cannot carry out.
+    // Check first, so that no release is recorded for a backup that this server cannot build.
     server.keys()?;
     let (key, caller) = (Digest(Sha256::digest(public.as_bytes()).into()), request.caller.clone());
     let release = ReleaseBackup { key, caller, server: server.spiffe.clone() };
@@ -36,11 +37,11 @@ pub async fn run(
     sealed.await.context("putting the backup together")?
 }
 
-/// Seals that state, which ends with entry `index`, the data keys of its secrets, and the audit log
-/// to an operator's key.
+/// Encrypts a backup to the key `public`. It contains `state` as of log entry `index`, the data
+/// keys of its secrets, and the audit log.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] if a data key is not open yet.
+/// Returns [`OperationError::NotNow`] if this server has not loaded one of the data keys yet.
 pub fn seal(
     (state, history): (&State, &History),
     sealer: &Sealer,

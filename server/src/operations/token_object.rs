@@ -1,4 +1,4 @@
-//! A bootstrap token as the Secret that makes it known to its cluster.
+//! Renders a bootstrap token as the Kubernetes Secret that registers it in its cluster.
 
 use anyhow::Context as _;
 use jiff::Timestamp;
@@ -12,27 +12,28 @@ use muster_state::record::{BootstrapToken, ClusterSpec, Discovery, Purpose, Role
 
 use super::{Server, payload::open_token};
 
-/// A token for its cluster.
+/// A decrypted bootstrap token and its Kubernetes Secret.
 pub struct TokenObject {
-    /// Its Secret.
+    /// The Secret manifest to create in the cluster.
     pub secret: SecretManifest,
-    /// The token that is in it.
+    /// The token that the Secret contains.
     pub token: token::BootstrapToken,
-    /// The token is used for discovery, so it works only once `cluster-info` is signed with it.
+    /// Whether the token is used for discovery, in which case it works only once `cluster-info` is
+    /// signed with it.
     pub signing: bool,
 }
 
-/// The Secret, and the token that is in it.
+/// Decrypts a stored bootstrap token and builds its Secret.
 ///
 /// # Errors
-/// If this server has no keys, or what is stored is damaged.
+/// Returns an error if this server has no data keys or the stored token is corrupt.
 pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> anyhow::Result<TokenObject> {
     let token = open_token(server, record)?;
     let (usages, description) = match &record.purpose {
         Purpose::Node(node) => (node_usages(server, spec, node), format!("Muster: join of node {node}")),
         Purpose::JoinCommand(_) => (Usages::BOTH, "Muster: join-command".to_owned()),
         Purpose::NamedJoinCommand(_, name) => (Usages::BOTH, format!("Muster: join-command for {name}")),
-        // It is not used for discovery, so it gets no signing usage.
+        // File discovery does not use the token, so it gets no signing usage.
         Purpose::FileJoinCommand(_, name) => {
             let name = name.as_ref().map(|name| format!(" for {name}")).unwrap_or_default();
             (Usages::AUTHENTICATION, format!("Muster: join-command by file{name}"))
@@ -54,7 +55,8 @@ fn token_role(server: &Server, record: &BootstrapToken) -> Role {
     record.purpose.line_role().or_else(of_node).unwrap_or(Role::Worker)
 }
 
-/// Only a node that discovers by token gets the signing usage.
+/// Returns the usages of a node's token. Only a node that uses token discovery gets the signing
+/// usage.
 fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
     let by_token = server.ledger.read(|state| {
         let place = state.nodes.get(node)?.placement()?;

@@ -1,22 +1,23 @@
-//! The leader steps down for another voter: before its machine is maintained, or is taken away.
+//! Selects the target of a leadership transfer, for example before the leader's host is maintained
+//! or removed.
 
 use muster_state::State;
 
 use super::{OperationError, remove_server::ANSWERS_WITHIN_MS};
 use crate::ledger::Status;
 
-/// Whether the transfer is already done: `to` leads, or a server other than `from` does. So a retry
-/// after a lost response does not transfer again.
+/// Checks whether the transfer is already complete: `to` is the leader, or a server other than
+/// `from` is. This keeps a retry after a lost response from transferring again.
 pub fn is_done(status: &Status, from: Option<u64>, to: Option<u64>) -> bool {
     let has_moved = from.is_some() && status.leader.is_some() && status.leader != from;
     has_moved || (to.is_some() && status.leader == to)
 }
 
-/// Who is to lead: the one that was named, or the voter that has kept up best. `seen` is the group
-/// as its leader sees it.
+/// Returns the target of a leadership transfer: `to` if given, or else the most up-to-date voter.
+/// `seen` must be the leader's view of the group.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] if there is nobody.
+/// Returns [`OperationError::NotNow`] if no voter is eligible.
 pub fn choose(state: &State, seen: &Status, to: Option<u64>) -> Result<u64, OperationError> {
     let found = to.or_else(|| best(seen, |id| is_staying(state, id)));
     found.ok_or_else(|| {
@@ -29,7 +30,8 @@ fn is_staying(state: &State, id: u64) -> bool {
     state.servers.get(&id).is_none_or(|server| !server.standing.is_removed())
 }
 
-/// The voter with the least lag among those that answer and may lead. The lowest id breaks ties.
+/// Returns the reachable voter with the least replication lag that satisfies `may_lead`. The lowest
+/// ID breaks ties.
 pub fn best(status: &Status, may_lead: impl Fn(u64) -> bool) -> Option<u64> {
     let is_other = |id: u64| id != status.id && may_lead(id);
     let others = status.members.iter().filter(|(id, member)| is_other(**id) && member.voter);
@@ -44,7 +46,7 @@ mod tests {
     use crate::ledger::testing::{mk_member, mk_status};
 
     #[test]
-    fn the_voter_that_answers_and_is_least_behind_takes_over() {
+    fn transfer_picks_reachable_voter_with_least_lag() {
         let status = mk_status(
             1,
             [

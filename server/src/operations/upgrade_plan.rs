@@ -1,5 +1,5 @@
-//! The plan of an upgrade of Kubernetes: its steps with times, what to know before, and all that
-//! speaks against it. A pure function of the state, which includes the preflight survey.
+//! Plans a Kubernetes upgrade: its steps with time estimates, warnings and blockers. The plan is a
+//! pure function of the state, which includes the preflight survey.
 
 mod against;
 mod warnings;
@@ -16,12 +16,14 @@ use muster_state::{
 
 use super::cluster_version::version_of;
 
-/// A survey serves a plan for this long, in milliseconds: a person reads the plan and answers.
+/// Maximum age of the preflight survey used for a plan, in milliseconds. It leaves time for a user
+/// to read and confirm the plan.
 const SURVEY_SERVES_MS: u64 = 15 * 60_000;
-/// Names in a sentence; the others are counted.
+/// Maximum number of names listed in one message. The rest are only counted.
 const NAMES_SHOWN: usize = 5;
 
-// Estimates in seconds. They are a few times those of the lab, which has no real workloads.
+// Time estimates in seconds. They are a few times the durations measured on test clusters without
+// real workloads.
 const FETCH_S: u32 = 120;
 const SNAPSHOT_S: u32 = 20;
 const ETCD_S: u32 = 40;
@@ -29,22 +31,22 @@ const CONTROL_PLANE_S: u32 = 60;
 const KUBELET_S: u32 = 60;
 const REBOOT_S: u32 = 300;
 
-/// What an upgrade would do.
+/// The plan of a Kubernetes upgrade.
 #[derive(Debug, Default)]
 pub struct UpgradePlan {
     /// The version of the oldest API server.
     pub from: String,
-    /// How many control planes and workers have joined.
+    /// The numbers of joined control planes and workers.
     pub machines: (u32, u32),
-    /// For each step its version, a sentence, and an estimate in seconds.
+    /// The steps, each with its target version, description and estimated duration in seconds.
     pub steps: Vec<(String, String, u32)>,
-    /// Sentences to read before.
+    /// Warnings to read before starting the upgrade.
     pub warnings: Vec<String>,
-    /// Why it can't begin.
+    /// Blockers that prevent the upgrade from starting.
     pub against: Vec<String>,
 }
 
-/// What a plan is made from.
+/// The inputs of an upgrade plan.
 struct Inputs<'a> {
     state: &'a State,
     cluster: &'a Cluster,
@@ -55,7 +57,7 @@ struct Inputs<'a> {
     now_ms: u64,
 }
 
-/// Plans it. `asked.from` is not read.
+/// Builds the plan for the upgrade `asked` of `cluster`. `asked.from` is ignored.
 pub fn of(state: &State, cluster: &Cluster, asked: &UpgradeCluster, now_ms: u64) -> UpgradePlan {
     let nodes: Vec<&Node> = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).collect();
     let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_SERVES_MS));
@@ -76,7 +78,7 @@ fn count(many: usize) -> u32 {
     u32::try_from(many).unwrap_or(u32::MAX)
 }
 
-/// `a, b and 3 more`; `None` without names.
+/// Formats names as `a, b and 3 more`. Returns `None` if there are none.
 fn listed(names: impl Iterator<Item = String>) -> Option<String> {
     let mut names: Vec<String> = names.collect();
     names.sort();
@@ -106,7 +108,7 @@ impl<'a> Inputs<'a> {
         self.survey.as_ref().filter(|_| !self.cluster.spec.has_external_etcd()).map(|it| it.etcd_verdict(version))
     }
 
-    /// Whether Muster has a record of the Node of that name.
+    /// Checks whether Muster has a record of the Node called `name`.
     fn knows(&self, name: &str) -> bool {
         muster_cluster::NodeName::parse(name).is_ok_and(|name| self.state.node_named(&self.cluster.id, &name).is_some())
     }

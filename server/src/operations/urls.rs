@@ -1,5 +1,5 @@
-//! The addresses at which machines, agents and operators reach the fleet: from the settings, or as
-//! the servers have registered them.
+//! The URLs at which machines, agents and users reach the fleet, taken from the settings or from
+//! the servers' records.
 
 pub use muster_state::record::ServerUrls as Urls;
 use muster_state::{
@@ -7,34 +7,36 @@ use muster_state::{
     record::{ServerRecord, ServerStanding},
 };
 
-/// What stands before a cluster's name in the URL of its discovery file.
+/// URL path prefix of discovery files. The cluster name follows it.
 pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 
-/// What one server knows of it from its own settings.
+/// The URL configuration from one server's settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlSettings {
-    /// Lists from the settings, which override all others. If one is empty, the servers' own URLs
-    /// are used.
+    /// Explicitly configured URL lists, which override all others. For an empty list, the servers'
+    /// own URLs are used.
     pub written: Urls,
-    /// This server's own listeners.
+    /// The URLs of this server's own listeners.
     pub own: Urls,
-    /// Where this server serves discovery files over HTTPS, if it does.
+    /// The location of this server's HTTPS discovery files, if it serves them.
     pub discovery: Option<DiscoveryPlace>,
-    /// Where machines that boot find their files.
+    /// The location of the network boot files.
     pub boot: BootPlace,
 }
 
-/// Where machines that boot find their files: the voters' HTTP listeners.
+/// The location of the network boot files: the voters' HTTP listeners.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BootPlace {
-    /// `http://HOST:PORT` of each; empty: the hosts where machines enrol, with this server's port.
+    /// Explicitly configured `http://HOST:PORT` URLs. If empty, the enrolment hosts are used with
+    /// this server's port.
     pub written: Vec<String>,
     /// The port of this server's HTTP listener.
     pub port: u16,
 }
 
 impl BootPlace {
-    /// `http://HOST:PORT` of each server, where machines enrol at those URLs.
+    /// Returns the network boot URLs (`http://HOST:PORT`): the configured ones, or else one for
+    /// each host in `enrolment`.
     pub fn urls(&self, enrolment: &[String]) -> Vec<String> {
         if !self.written.is_empty() {
             return self.written.clone();
@@ -45,26 +47,27 @@ impl BootPlace {
     }
 }
 
-/// Where discovery files are served over HTTPS.
+/// The location of a server's HTTPS discovery files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiscoveryPlace {
-    /// `https://HOST:PORT`, as machines reach it.
+    /// The `https://HOST:PORT` base URL that machines use.
     pub url: String,
-    /// It shows the fleet's own certificate, which no machine's trust store knows.
+    /// Whether the listener presents a certificate from the fleet's CA, which is not in any
+    /// machine's trust store.
     pub of_fleet: bool,
 }
 
 impl DiscoveryPlace {
-    /// Where the file of a cluster is.
+    /// Returns the URL of `cluster`'s discovery file.
     pub fn file(&self, cluster: &str) -> String {
         format!("{}{DISCOVERY_PATH}{cluster}", self.url)
     }
 }
 
 impl UrlSettings {
-    /// Returns the lists from the settings, or else those of all voters in order of id, or else
-    /// this server's. For this server, `id`, its current settings are used, since its registered
-    /// addresses may be outdated.
+    /// Returns the fleet's URLs. Each list comes from the settings, or else from all voters in ID
+    /// order, or else from this server. For this server (`id`), its current settings are used,
+    /// since its recorded addresses may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
         Urls {
             enrolment: self.list(state, id, |urls| &urls.enrolment),
@@ -73,7 +76,7 @@ impl UrlSettings {
         }
     }
 
-    /// The operators' list of [`UrlSettings::urls`] alone.
+    /// Returns only the user API URLs from [`UrlSettings::urls`].
     pub fn operator_urls(&self, state: &State, id: u64) -> Vec<String> {
         self.list(state, id, |urls| &urls.operators)
     }
@@ -94,7 +97,7 @@ impl UrlSettings {
         if all.is_empty() { own.clone() } else { all }
     }
 
-    /// Returns `http://HOST:PORT` of each place where booting machines fetch their agent.
+    /// Returns the `http://HOST:PORT` URLs from which network-booting machines fetch their agent.
     pub fn boot_urls(&self, state: &State, id: u64) -> Vec<String> {
         self.boot.urls(&self.urls(state, id).enrolment)
     }
@@ -137,13 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn before_any_server_has_told_of_itself_there_is_this_one() {
+    fn urls_default_to_own_when_no_server_is_recorded() {
         let places = UrlSettings { own: mk_urls("a"), ..UrlSettings::default() };
         assert_eq!(places.urls(&mk_state(), 1), mk_urls("a"));
     }
 
     #[test]
-    fn all_members_are_named_by_number_and_removed_ones_are_not() {
+    fn urls_list_voters_by_id_without_removed_servers() {
         let (mut state, places) = (mk_state(), UrlSettings { own: mk_urls("a"), ..UrlSettings::default() });
         for (server, host) in [(2, "b"), (1, "a"), (3, "c")] {
             record(&mut state, server, host);
@@ -155,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_whose_address_has_changed_is_named_by_the_new_one_at_once() {
+    fn own_changed_address_is_used_immediately() {
         let (mut state, places) = (mk_state(), UrlSettings { own: mk_urls("new"), ..UrlSettings::default() });
         record(&mut state, 1, "old");
         record(&mut state, 2, "b");
@@ -164,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn boot_files_are_where_machines_enrol_unless_the_settings_say_else() {
+    fn boot_urls_default_to_enrolment_hosts() {
         let enrolment = ["https://a:9443".to_owned(), "https://[2001:db8::1]:9443".to_owned()];
         let own = BootPlace { written: Vec::new(), port: 9080 };
         assert_eq!(own.urls(&enrolment), ["http://a:9080", "http://[2001:db8::1]:9080"]);
@@ -173,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_settings_write_out_stands_list_by_list() {
+    fn configured_urls_override_each_list_separately() {
         let mut state = mk_state();
         record(&mut state, 1, "a");
         let written = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };
@@ -182,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_learner_is_in_no_list() {
+    fn learner_urls_are_not_listed() {
         let mut state = mk_state();
         record(&mut state, 1, "a");
         record(&mut state, 2, "learner");

@@ -1,8 +1,9 @@
-//! Addresses of servers that have moved, until the log has their new address.
+//! Tracks servers whose address has changed, until the log has their new address.
 //!
 //! A server that moved cannot update the log before the others can reach it. So it announces its
 //! start with its new address, and they call it there. That is safe because every connection
-//! verifies the certificate, not the address. Servers also tell each other where they reach it.
+//! verifies the certificate, not the address. Servers also share the addresses at which they reach
+//! it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,9 +11,9 @@ use std::sync::Arc;
 use muster_consensus::{Peer, ServerId};
 use parking_lot::Mutex;
 
-/// Addresses that are tried for one server beside those it is known to have had.
+/// Maximum unconfirmed addresses to try per server, in addition to its known ones.
 const HINTS_MAX: usize = 8;
-/// Servers of whom hints are kept; a fleet has fewer.
+/// Maximum servers for which hints are kept. A fleet has fewer.
 const SERVERS_MAX: usize = 64;
 
 /// Addresses of servers that moved. Clones share them.
@@ -23,8 +24,8 @@ pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 #[derive(Debug, Default)]
 struct AddressBook {
     moved: BTreeMap<ServerId, AddressChange>,
-    /// Unconfirmed addresses. They are used only to announce a start, until the server answers
-    /// there.
+    /// Unconfirmed addresses. They are used only to announce a start, until the server responds at
+    /// one.
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 
@@ -37,7 +38,7 @@ struct AddressChange {
 }
 
 impl PeerAddresses {
-    /// Where to call a server that the log has at `logged`.
+    /// Returns the address at which to call `server`, whose address in the log is `logged`.
     #[must_use]
     pub fn of(&self, server: ServerId, logged: &Peer) -> Peer {
         let heard = self.0.lock();
@@ -45,7 +46,7 @@ impl PeerAddresses {
         moved.map_or(logged, |moved| &moved.to).clone()
     }
 
-    /// Notes that the server answered at this address, or announced its start from there.
+    /// Records that the server responded at the address `at`, or announced its start from there.
     pub fn found(&self, server: ServerId, logged: Option<&Peer>, at: &Peer) {
         let mut heard = self.0.lock();
         heard.hints.remove(&server);
@@ -65,8 +66,8 @@ impl PeerAddresses {
         }
     }
 
-    /// The addresses to try for a server, the most likely first. `logged` is its address in the
-    /// log.
+    /// Returns the addresses to try for a server, the most likely first. `logged` is its address in
+    /// the log.
     #[must_use]
     pub fn to_try(&self, server: ServerId, logged: Option<&Peer>) -> Vec<Peer> {
         let heard = self.0.lock();
@@ -91,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_is_called_where_it_says_it_is_until_the_log_says_something_newer() {
+    fn announced_address_overrides_log_until_log_changes() {
         let addresses = PeerAddresses::default();
         assert_eq!(addresses.of(2, &at("old")), at("old"));
         addresses.clone().found(2, Some(&at("old")), &at("new"));
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rumour_is_tried_and_not_believed() {
+    fn address_hint_is_tried_but_not_trusted() {
         let addresses = PeerAddresses::default();
         for _ in 0..2 {
             addresses.hint(2, at("there"));
@@ -114,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn rumours_are_bounded() {
+    fn address_hints_are_bounded() {
         let addresses = PeerAddresses::default();
         (0..1_000).for_each(|number| addresses.hint(2, at(&number.to_string())));
         (0..1_000).for_each(|server| addresses.hint(server, at("there")));

@@ -21,14 +21,13 @@ pub enum Ask {
     Raft(RaftAsk),
     /// A request from any member of the group.
     Member(MemberAsk),
-    /// What the server's clock shows: the fleet's time is what a majority of the voters' clocks
-    /// say.
+    /// Reads the server's clock. Fleet time follows the clocks of a quorum of voters.
     ReadClock,
-    /// A server that has just started reports its log position and vote. A peer that saw it
-    /// acknowledge more refuses it.
+    /// Reports the log position and vote of a server that has just started. A peer that saw it
+    /// acknowledge more rejects it.
     AnnounceStart(Announcement),
-    /// Asks whether the called process is the given start, whose address is also given. Sent before
-    /// a new process is accepted as that server: if both run, one has a copy of the other's data.
+    /// Asks whether the called process has the given start id and address. Sent before a new
+    /// process is accepted as that server: if both are running, one has a copy of the other's data.
     ConfirmStart(Start, Peer),
 }
 
@@ -44,15 +43,15 @@ pub enum RaftAsk {
         /// The id of the last committed entry.
         committed: Option<LogId>,
     },
-    /// A candidate asks for a vote.
+    /// A candidate's vote request.
     Vote(VoteRequest<ServerId>),
     /// A snapshot chunk. The attachments are the snapshot's metadata and the chunk.
     InstallSnapshot {
         /// The leader's vote.
         vote: Vote,
-        /// Where the piece begins, in bytes.
+        /// The byte offset of the chunk in the snapshot.
         offset: u64,
-        /// It is the last one.
+        /// Whether this is the last chunk.
         done: bool,
         /// Checksum of the offset, `done` and both attachments. TLS protects them in transit; this
         /// detects corruption before and after.
@@ -62,11 +61,11 @@ pub enum RaftAsk {
     Forward,
     /// Asks the leader for the index that a linearizable read must wait for.
     ReadIndex,
-    /// The leader is handing over and tells the receiver to start an election.
+    /// Asks the receiver to start an election, during a leadership transfer.
     Campaign,
-    /// A voter asks whether it would get a vote. Older releases answer [`Malformed::unknown`].
+    /// A pre-vote request. Older releases respond with [`Malformed::unknown`].
     PreVote {
-        /// The id of the last entry in its log.
+        /// The id of the last entry in the candidate's log.
         last: Option<LogId>,
     },
 }
@@ -74,21 +73,21 @@ pub enum RaftAsk {
 /// A request that any member of the group may send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberAsk {
-    /// How the group is doing, as the leader alone knows.
+    /// Requests the members' replication status, which only the leader has.
     Progress,
-    /// Asks the leader to hand over to this voter, on behalf of an operator who called another
-    /// voter.
+    /// Asks the leader to transfer leadership to the given voter, on behalf of a user who called
+    /// another voter.
     HandOver(ServerId),
-    /// Log lines of a node's agent, for an operator who called another server.
+    /// Reads the log lines of a node's agent, on behalf of a user who called another server.
     ReadLog(LogAsk),
-    /// Audit records after this sequence number, for a server that was down.
+    /// Reads the audit records after this sequence number, for a server that was down.
     ReadAudit(u64),
-    /// A piece of a snapshot of etcd.
+    /// Reads a chunk of an etcd snapshot.
     Snapshot(SnapshotAsk),
 }
 
 impl Ask {
-    /// The request's label in metrics.
+    /// Returns the request's label in metrics.
     pub(super) fn call(&self) -> PeerCall {
         match self {
             Self::Raft(RaftAsk::Append { .. }) => PeerCall::Append,
@@ -109,7 +108,7 @@ impl Ask {
         }
     }
 
-    /// The question as it is sent.
+    /// Encodes the request as its wire message.
     pub(super) fn question(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> Question {
         // Cannot fail: requests contain only numbers and text.
         let json = serde_json::to_vec(self).unwrap_or_default();
@@ -126,8 +125,8 @@ pub struct Malformed {
 }
 
 impl Malformed {
-    /// The answer to a question of a newer release. Its words never change: the sender compares
-    /// them.
+    /// Returns the error for an unknown request from a newer release. Its text must never change:
+    /// the sender compares it.
     pub(super) fn unknown() -> Self {
         Self::wrong("the question", "is not one this program knows")
     }
@@ -137,12 +136,12 @@ impl Malformed {
     }
 }
 
-/// The sender's start as an envelope says it.
+/// Converts the sender's start id to its wire form.
 pub fn render_start(start: Start) -> WireStart {
     WireStart { generation: start.generation, number: start.number }
 }
 
-/// Entries, or a heartbeat.
+/// Encodes an `AppendEntries` request, with the entries as attachments.
 pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (Ask, Vec<Vec<u8>>) {
     let (vote, previous, committed) = (rpc.vote, rpc.prev_log_id, rpc.leader_commit);
     (Ask::Raft(RaftAsk::Append { vote, previous, committed }), rpc.entries.iter().map(codec::render_entry).collect())
@@ -151,7 +150,7 @@ pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (
 /// Parses the entries attached to [`RaftAsk::Append`].
 ///
 /// # Errors
-/// If this program cannot read an entry, or a term goes backwards, which openraft does not check.
+/// Fails if an entry cannot be decoded, or if a term decreases, which openraft does not check.
 pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) -> Result<Vec<Entry<M>>, Malformed> {
     let (mut before, mut entries) = (previous, Vec::with_capacity(stored.len()));
     for bytes in stored {
@@ -166,7 +165,7 @@ pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) ->
     Ok(entries)
 }
 
-/// A piece of a snapshot.
+/// Encodes a Raft snapshot chunk, with its metadata and data as attachments.
 pub fn render_piece<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) -> (Ask, Vec<Vec<u8>>) {
     let InstallSnapshotRequest { vote, meta, offset, data, done } = piece;
     let meta = codec::render_meta(&meta);
@@ -177,7 +176,7 @@ pub fn render_piece<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) ->
 /// Parses the attachments of [`RaftAsk::InstallSnapshot`]: the snapshot's metadata and the chunk.
 ///
 /// # Errors
-/// If the checksum is wrong or the metadata cannot be read.
+/// Fails if the checksum does not match or the metadata cannot be decoded.
 pub fn parse_piece(
     (offset, done, sha256): (u64, bool, Digest),
     attachments: Vec<Vec<u8>>,
@@ -204,7 +203,7 @@ fn checksum(offset: u64, done: bool, meta: &[u8], data: &[u8]) -> Digest {
 /// Parses the proposal attached to [`RaftAsk::Forward`].
 ///
 /// # Errors
-/// If there are none, or one that this program does not know.
+/// Fails if the proposal is missing or malformed, or contains an unknown command.
 pub fn parse_proposal<M: Machine>(attachments: &[Vec<u8>]) -> Result<Proposal<M>, Malformed> {
     let [proposal] = attachments else { return Err(Malformed::wrong("the proposal", "is missing")) };
     codec::parse_proposal(proposal).map_err(|error| Malformed::wrong("the proposal", error))

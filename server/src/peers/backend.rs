@@ -1,4 +1,4 @@
-//! What the peer service needs from this server.
+//! The operations that the peer service needs from this server.
 
 use std::io;
 
@@ -10,37 +10,37 @@ use serde::{Deserialize, Serialize};
 
 use super::leader::Progress;
 
-/// What is known of a server at this moment, from Raft's membership and from the state.
+/// The current status of a server, from the Raft membership and the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ServerInfo {
-    /// It belongs to the Raft group.
+    /// Whether the server is a member of the Raft group.
     pub member: bool,
-    /// It votes in Raft.
+    /// Whether the server is a Raft voter.
     pub votes: bool,
-    /// It was taken out for good.
+    /// Whether the server has been permanently removed.
     pub removed: bool,
-    /// The latest generation (start count) that it has registered; 0 if none.
+    /// The latest generation (start count) that the server has registered; 0 if none.
     pub generation: u64,
-    /// The version of the fleet's state, which its program has to know.
+    /// The version of the fleet's state, which the server's binary must support.
     pub state_version: Version,
 }
 
-/// A question about a snapshot of etcd.
+/// A peer's request for an etcd snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotAsk {
-    /// Asks for the next bytes of a stored one; at its end there are none.
+    /// Reads the next chunk of a stored etcd snapshot. The chunk is empty at the end.
     Read {
-        /// The id of its key.
+        /// The id of the snapshot's key.
         id: String,
-        /// From which byte on.
+        /// The byte offset to read from.
         offset: u64,
     },
 }
 
-/// Why a voter did not do it.
+/// An error from an operation that only a voter can perform, such as signing a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum SignError {
-    /// The state refused.
+    /// The state machine rejected the command.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The signed statement is invalid. Holds the reason.
@@ -49,40 +49,43 @@ pub enum SignError {
     /// The token is invalid, or the sender did not prove that it holds it. Holds the reason.
     #[error("{0}")]
     Token(String),
-    /// The certificate request asks for more than its owner's identity; a sentence.
+    /// The certificate request claims more than its owner's identity. Holds the reason.
     #[error("{0}")]
     Request(String),
     /// A temporary failure: retry later or on another voter. Holds the reason.
     #[error("{0}")]
     Unavailable(String),
-    /// The state has moved on: there is nothing to release to that node.
+    /// The state has changed, and there is no longer anything to release to the node.
     #[error("there is nothing to release to it")]
     Moved,
-    /// A fault of the voter's; its log says which.
+    /// An internal error on the voter. Its log has the details.
     #[error("the voter could not do this; its log says why")]
     Failed,
 }
 
-/// The server behind the service. `from` is a member of the group, as its certificate has proved.
+/// The server that backs the peer service. `from` is a member of the group, authenticated by its
+/// certificate.
 #[async_trait::async_trait]
 pub trait Backend: Send + Sync + 'static {
     /// Looks up a server. Must be fast: it is called for each announcement, proposal and request.
     fn standing(&self, id: ServerId) -> ServerInfo;
 
-    /// Returns whether this server follows a leader that is a member in its own log, or leads with
-    /// a quorum. A learner cannot tell whether its leader is alive, and returns false.
+    /// Returns whether this server follows a leader that is a member in its own log, or is the
+    /// leader with a quorum. A learner cannot determine whether its leader is alive, and returns
+    /// false.
     fn has_known_leader(&self) -> bool;
 
-    /// How the group is doing; `Err` with who leads, as far as this server knows, if it does not.
+    /// Returns the members' replication status. If this server is not the leader, returns `Err`
+    /// with the leader's id, if known.
     fn progress(&self) -> Result<Progress, Option<ServerId>>;
 
-    /// Steps down for another voter, and returns when that leads.
+    /// Transfers leadership to the voter `to`, and returns once it is the leader.
     async fn hand_over(&self, to: ServerId) -> Result<(), MembershipError>;
 
-    /// Some records of the audit log after that one, oldest first; none if there are none, or they
-    /// are lost here. An error if the disk refuses.
+    /// Returns a batch of audit records with sequence numbers above `after`, oldest first. The
+    /// batch is empty if this server does not have them. Fails on an I/O error.
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>>;
 
-    /// Takes or gives a piece of a snapshot of etcd.
+    /// Serves a chunk of an etcd snapshot.
     async fn snapshot(&self, from: ServerId, ask: SnapshotAsk) -> Result<Bytes, SignError>;
 }

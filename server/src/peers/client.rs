@@ -50,25 +50,25 @@ struct Inner {
     addresses: PeerAddresses,
     /// Set once another server reports that a different process has replaced this one.
     over: watch::Sender<Over>,
-    // Both held for a map operation, never over an await.
+    // Each lock is held only for a map operation, never across an await.
     credentials: RwLock<Option<Arc<Credentials>>>,
     connections: Mutex<BTreeMap<(ServerId, Lane, String), CachedConnection>>,
 }
 
-/// Which kinds of server have reported that this process was replaced.
+/// Whether a voter or a learner has reported that this process was replaced.
 #[derive(Clone, Copy, Debug, Default)]
 struct Over {
     voter: bool,
     learner: bool,
 }
 
-/// A connection, and when it was asked for last.
+/// A cached connection and the time of its last use.
 struct CachedConnection {
     connection: Arc<Connection>,
     used: Instant,
 }
 
-/// Which connection to a server a message uses. Separate connections keep bulk transfers from
+/// The class of connection that a message uses. Separate connections keep bulk transfers from
 /// delaying heartbeats, and keep slow requests such as log reads from delaying commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Lane {
@@ -93,7 +93,7 @@ const fn lane(call: PeerCall) -> Lane {
 }
 
 impl Client {
-    /// A client without credentials. It records in `memory` what peers acknowledge.
+    /// Creates a client without credentials. It records the peers' acknowledgements in `memory`.
     #[must_use]
     pub fn new(access: RaftAccess, memory: Memory) -> Self {
         let (addresses, over) = (PeerAddresses::default(), watch::Sender::default());
@@ -101,7 +101,7 @@ impl Client {
         Self { inner: Arc::new(Inner { access, memory, addresses, over, credentials, connections }) }
     }
 
-    /// Where it calls servers that moved.
+    /// Returns the address overrides for servers that moved.
     #[must_use]
     pub fn addresses(&self) -> &PeerAddresses {
         &self.inner.addresses
@@ -130,7 +130,8 @@ impl Client {
     /// older one.
     ///
     /// # Errors
-    /// [`TransportError::Unreachable`], also if another server answers at that address.
+    /// Returns [`TransportError::Unreachable`] if the connection fails or another server responds
+    /// at that address.
     pub async fn certificate(&self, to: ServerId, peer: &Peer) -> Result<muster_trust::Peer, TransportError> {
         let known = self.credentials().map(|credentials| credentials.servers.get());
         let known =
@@ -141,7 +142,7 @@ impl Client {
     /// Like `certificate`, but verifies with `verifier`.
     ///
     /// # Errors
-    /// [`TransportError::Unreachable`], also if verification fails.
+    /// Returns [`TransportError::Unreachable`] if the connection or the verification fails.
     pub async fn certificate_under(
         &self,
         to: ServerId,
@@ -159,7 +160,8 @@ impl Client {
     /// connection, so that it delays no Raft message.
     ///
     /// # Errors
-    /// [`TransportError::Unreachable`], also if that server has no such tunnel.
+    /// Returns [`TransportError::Unreachable`] if the connection fails or that server has no such
+    /// tunnel.
     pub async fn claim_tunnel(&self, to: ServerId, peer: &Peer, node: &NodeId) -> Result<Tunnel, TransportError> {
         let unreachable = TransportError::Unreachable;
         let credentials =
@@ -179,7 +181,7 @@ impl Client {
         ))
     }
 
-    /// Asks one question and waits for its answer.
+    /// Sends one request and waits for its response.
     async fn ask<A: DeserializeOwned>(
         &self,
         (to, peer, within): (ServerId, &Peer, Duration),

@@ -1,8 +1,8 @@
-//! One connection to one server. It is made on demand, and again after it breaks.
+//! One connection to one server. It is opened on demand, and reopened after it breaks.
 //!
 //! Dialling runs in its own task, so a caller's timeout does not cancel the connection that later
 //! messages need. An old connection stays in use until its replacement is ready. After a failure
-//! there is a short back-off, so that a server that is down is not flooded with attempts.
+//! there is a short backoff, so that a server that is down is not flooded with attempts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,13 +18,13 @@ use super::dial::{self, Dialled, Target};
 use super::exchange::Idle;
 use crate::web::metrics::PeerFigures;
 
-/// The back-off after the first failure.
+/// The backoff after the first failure.
 const REST_MIN: Duration = Duration::from_millis(50);
-/// The longest back-off. It adds to how long a returning server waits for its first heartbeat.
+/// The maximum backoff. It adds to how long a returning server waits for its first heartbeat.
 const REST_MAX: Duration = Duration::from_millis(500);
 /// A connection is replaced at this age, so that the peer's current certificate is checked again.
 const AGE_MAX: Duration = Duration::from_secs(3600);
-/// Between two attempts to replace one; longer than an attempt takes.
+/// The interval between attempts to replace a connection. It is longer than one attempt takes.
 const RELIEF_PAUSE: Duration = Duration::from_secs(10);
 
 /// A connection to one server.
@@ -45,24 +45,26 @@ enum State {
 #[derive(Clone)]
 pub(super) struct Established {
     channel: Channel,
-    /// Streams over it.
+    /// The idle streams on this connection, available for reuse.
     pub(super) streams: Idle<Question, Answer>,
     pub(super) since: Instant,
-    /// When to dial its replacement.
+    /// When to dial a replacement connection.
     relief: Instant,
-    /// Failures before it.
+    /// The number of consecutive failures before this connection.
     failures: u32,
-    /// The certificate that this server presented on it, or is presenting on its replacement.
+    /// The certificate that this server presented on this connection, or is presenting on its
+    /// replacement.
     shown: Fingerprint,
-    /// The other end showed a voter's certificate.
+    /// Whether the peer presented a voter's certificate.
     pub(super) to_voter: bool,
-    /// A call was answered over it. In TLS 1.3 a server's refusal of our certificate comes after
-    /// the handshake, with the first call, and must count as a failure to connect.
+    /// Whether a call has received a response on this connection. In TLS 1.3 a server rejects the
+    /// client certificate after the handshake, at the first call, and that must count as a failure
+    /// to connect.
     proven: bool,
 }
 
 impl Established {
-    /// Makes calls over it.
+    /// Returns a gRPC client for this connection.
     pub(super) fn client(&self) -> PeerServiceClient<Channel> {
         PeerServiceClient::new(self.channel.clone())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -81,15 +83,15 @@ impl Connection {
         &self.target
     }
 
-    /// Where messages over it are counted.
+    /// Returns the metrics for messages to this peer.
     pub(super) fn figures(&self) -> &PeerFigures {
         &self.figures
     }
 
-    /// The connection; waits while it is being made.
+    /// Returns the established connection, dialling and waiting if necessary.
     ///
     /// # Errors
-    /// A sentence, if it could not be made.
+    /// Returns the reason if the connection could not be established.
     pub(super) async fn up(self: &Arc<Self>) -> Result<Established, Arc<str>> {
         if let Some(failures) = self.begin() {
             self.target.credentials.threads.spawn(Arc::clone(self).dial(failures));
@@ -103,7 +105,7 @@ impl Connection {
         }
     }
 
-    /// Dials, and gives the connection up when the server's certificate is no longer trusted.
+    /// Dials, then drops the connection once the server's certificate is no longer trusted.
     async fn dial(self: Arc<Self>, failures: u32) {
         let credentials = &self.target.credentials;
         let shown = credentials.identity.fingerprint();
@@ -112,7 +114,7 @@ impl Connection {
         let since = Instant::now();
         self.state.send_modify(|state| state.take_over(dialled, shown, failures, since));
         let Some(refused) = refused else { return };
-        // This task must not keep a connection open that nobody uses.
+        // This task must not keep an unused connection open.
         let (mut state, connection) = (self.state.subscribe(), Arc::downgrade(&self));
         drop(self);
         tokio::select! {
@@ -124,7 +126,7 @@ impl Connection {
         }
     }
 
-    /// Makes the connection as old as one that is replaced.
+    /// Makes the connection due for replacement.
     #[cfg(test)]
     pub(super) fn grow_old(&self) {
         self.state.send_modify(|state| {
@@ -158,12 +160,12 @@ impl Connection {
         begun
     }
 
-    /// Whether the server on the current connection presented a voter's certificate.
+    /// Returns whether the server on the current connection presented a voter's certificate.
     pub(super) fn is_to_voter(&self) -> bool {
         matches!(&*self.state.borrow(), State::Established(up) if up.to_voter)
     }
 
-    /// Notes that a call over this connection was answered.
+    /// Records that a call on this connection received a response.
     pub(super) fn answered(&self, used: &Established) {
         if used.proven {
             return;
@@ -177,7 +179,8 @@ impl Connection {
         });
     }
 
-    /// Notes that the connection made at `since` broke. One that had worked is made anew at once.
+    /// Records that the connection established at `since` broke. If it had worked before, the next
+    /// dial has no backoff.
     pub(super) fn broke(&self, since: Instant, why: &str) {
         self.state.send_if_modified(|state| match state {
             State::Established(up) if up.since == since => {
@@ -218,7 +221,7 @@ fn down(why: Arc<str>, failures: u32) -> State {
     State::Down { why, failures, again: Instant::now() + rest(failures) }
 }
 
-/// The back-off after this many consecutive failures.
+/// Returns the backoff after this many consecutive failures.
 fn rest(failures: u32) -> Duration {
     match failures {
         0 => Duration::ZERO,
@@ -231,7 +234,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rests_grow_to_a_bound() {
+    fn backoff_doubles_up_to_limit() {
         assert_eq!(rest(0), Duration::ZERO);
         assert_eq!([1, 2, 3, 4].map(rest), [50, 100, 200, 400].map(Duration::from_millis));
         assert_eq!([5, 100, u32::MAX].map(rest), [REST_MAX; 3]);

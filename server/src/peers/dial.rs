@@ -19,12 +19,12 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::start_check::Start;
 
-/// Longest that dialling may take, handshake included. A packet that is lost is sent again after a
-/// second.
+/// Timeout for dialling, including the handshake. It allows for one lost packet, which is
+/// retransmitted after 1 s.
 const DIAL_WITHIN: Duration = Duration::from_millis(1500);
 /// Interval of HTTP/2 keep-alive pings, also on idle connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
-/// Timeout of a ping. A busy machine that stalls for half a second must not count as dead.
+/// Timeout of a ping. A busy machine that stalls for 0.5 s must not count as dead.
 const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(2);
 /// The HTTP/2 flow-control window of a stream. Responses are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
@@ -41,11 +41,11 @@ pub struct Credentials {
     pub fleet: String,
     /// This server's id.
     pub id: ServerId,
-    /// Its start.
+    /// The id of this server's current start.
     pub start: Start,
-    /// Where its own listener for peers is reached.
+    /// The advertised address of this server's peer listener.
     pub place: Peer,
-    /// Verifies other servers.
+    /// The verifier for other servers' certificates.
     pub servers: CurrentVerifier,
     /// Signals that open connections must be verified again, because `servers` may have changed.
     pub reverify: watch::Receiver<()>,
@@ -58,9 +58,9 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Completes when `servers` refuses the chain that a peer has just presented, leaf first. That
+    /// Completes when `servers` rejects the chain that a peer has just presented, leaf first. That
     /// happens at the end of a CA rotation, or when another key is recorded for the peer's id.
-    /// Expiry and steps of the clock close no connection.
+    /// Certificate expiry and clock jumps close no connection.
     pub fn until_refused(&self, chain: Vec<CertificateDer<'static>>) -> impl Future<Output = ()> + use<> {
         // The clone has seen no signal yet, so one that came during the handshake counts too.
         let (servers, mut reverify) = (self.servers.clone(), self.reverify.clone());
@@ -72,13 +72,13 @@ impl Credentials {
                     return;
                 }
             }
-            // This server stops, and closes its connections itself.
+            // This server is stopping, and closes its connections itself.
             std::future::pending().await
         }
     }
 }
 
-/// A server to be reached.
+/// The server to dial, and the credentials to use.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     pub(super) id: ServerId,
@@ -86,20 +86,20 @@ pub(super) struct Target {
     pub(super) credentials: Arc<Credentials>,
 }
 
-/// A connection that was made.
+/// A newly established connection.
 pub(super) struct Dialled {
     /// The gRPC channel. It never reconnects by itself, so every reconnection is noticed.
     pub(super) channel: Channel,
-    /// The server showed a voter's certificate.
+    /// Whether the server presented a voter's certificate.
     pub(super) to_voter: bool,
-    /// The certificates that it presented.
+    /// The certificate chain that the server presented.
     pub(super) certificates: Vec<CertificateDer<'static>>,
 }
 
-/// Makes one connection.
+/// Opens one connection to `target`.
 ///
 /// # Errors
-/// A sentence, if the server is not reached or is not the one that was meant.
+/// Returns the reason if the server is unreachable or is not the intended one.
 pub(super) async fn dial(target: &Target) -> Result<Dialled, String> {
     // Boxed because the future is large.
     Box::pin(connect(target)).await.map_err(|why| format!("{}: {why}", target.peer.address))
@@ -109,7 +109,7 @@ pub(super) async fn dial(target: &Target) -> Result<Dialled, String> {
 /// certificate.
 ///
 /// # Errors
-/// As [`dial`].
+/// Fails for the same reasons as [`dial`].
 pub(super) async fn look(target: &Target, verifier: ServerVerifier) -> Result<muster_trust::Peer, String> {
     let seen = secured(target, verifier).await.and_then(|stream| shown(&stream));
     seen.map_err(|why| format!("{}: {why}", target.peer.address))
@@ -119,8 +119,8 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
     let stream = secured(target, target.credentials.servers.get()).await?;
     let to_voter = shown(&stream)?.votes;
     let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-    // The authority of the requests. Nothing is decided by it, and an address need not be a valid
-    // one.
+    // The URI authority of the requests. Nothing depends on it, and a peer address may not be a
+    // valid authority.
     let endpoint = Endpoint::from_static("https://server.muster")
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(4 * WINDOW_BYTES)
@@ -131,10 +131,10 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
     Ok(Dialled { channel, to_voter, certificates })
 }
 
-/// Which server of this fleet answers at an address.
+/// Returns the id of the fleet server that responds at an address.
 ///
 /// # Errors
-/// A sentence, if none does.
+/// Returns the reason if no server of this fleet responds there.
 pub(super) async fn identify(peer: &Peer, credentials: &Credentials) -> Result<ServerId, String> {
     let server = shown(&secure(peer, credentials.servers.get(), credentials).await?)?;
     server.spiffe.id().parse().map_err(|_| format!("its certificate names {}, which is no server", server.spiffe))
@@ -164,7 +164,7 @@ async fn secure(
     secured.map_err(|error| chain(&error))
 }
 
-/// An error with its causes, in one line, and with what to do where that is known.
+/// Formats an error and its causes as one line, with advice for known certificate problems.
 pub(super) fn chain(error: &(dyn StdError + 'static)) -> String {
     if let Some(refused) = VerifyError::find(error) {
         return match refused {

@@ -14,11 +14,11 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::service::Caller;
 
-/// Answers to the messages of one stream.
+/// The responses to the messages of one stream.
 pub(super) type ResponseStream<A> = Pin<Box<dyn Stream<Item = Result<A, Status>> + Send>>;
 
-/// Answers the messages of a stream as they come. The first that is refused ends it, and so does
-/// `stop`.
+/// Responds to each message of a stream in order. The stream ends at the first error, or when
+/// `stop` is cancelled.
 pub(super) fn answered<Q, A, F>(
     request: Request<Streaming<Q>>,
     stop: CancellationToken,
@@ -55,7 +55,7 @@ where
 /// Locked only for a push or a pop.
 pub(super) struct Idle<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
 
-/// A stream to a server.
+/// An open request-response stream to a server.
 struct Exchange<Q, A> {
     messages: mpsc::Sender<Q>,
     answers: Streaming<A>,

@@ -1,4 +1,4 @@
-//! Which commands a server may forward to the leader.
+//! Authorizes the commands that a server forwards to the leader.
 
 use muster_consensus::ServerId;
 use muster_state::command::Command;
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_voter_forwards_commands_of_agents_and_users() {
+    fn only_voters_forward_agent_and_user_commands() {
         let (node, stream) = (NodeId::from("n"), Attachment { server: 2, start: 1, stream: 1 });
         for command in [
             Command::from(mk_enrol("n", None)),
@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_tells_of_its_own_start_and_of_no_others() {
+    fn server_may_record_only_its_own_start() {
         let start = Command::from(RecordServer {
             server: 2,
             key: Digest([0; 32]),

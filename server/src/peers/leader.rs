@@ -1,12 +1,12 @@
-//! Requests to the leader on behalf of an operator: the group's progress, which only the leader
-//! knows, and a handover.
+//! Requests to the leader on behalf of a user: the members' replication status, which only the
+//! leader has, and leadership transfer.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 use muster_consensus::{Member, Role, ServerId, Status};
 
-/// A leader that no quorum has answered for this long may have been replaced, in milliseconds.
+/// After this many milliseconds without a response from a quorum, a leader may have been replaced.
 const QUORUM_WITHIN_MS: u64 = 3_000;
 
 /// Implements [`super::backend::Backend::has_known_leader`] for a server with this status.
@@ -19,32 +19,33 @@ pub fn has_known_leader(status: &Status) -> bool {
     }
 }
 
-/// How the group is doing, as its leader sees it.
+/// The replication status of the group, as seen by its leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// The leader's term.
     pub term: u64,
-    /// Index of the last entry in its log.
+    /// The index of the last entry in the leader's log.
     pub last_index: Option<u64>,
-    /// The members.
+    /// The status of each member, by server id.
     pub members: BTreeMap<ServerId, MemberProgress>,
 }
 
-/// A member, as the leader sees it.
+/// The replication status of one member, as seen by the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberProgress {
-    /// Entries it is behind.
+    /// The member's replication lag in entries.
     pub lag_entries: Option<u64>,
-    /// How long ago it answered, milliseconds.
+    /// Milliseconds since the member last responded.
     pub silence_ms: Option<u64>,
-    /// By how much its clock is ahead of the fleet's, milliseconds.
+    /// The offset of the member's clock from the voters' quorum in milliseconds; positive if ahead.
     pub clock_offset_ms: Option<i64>,
-    /// Why it was not reached last.
+    /// The error from the latest attempt to reach the member, if it failed.
     pub trouble: Option<String>,
 }
 
 impl Progress {
-    /// Extracts the progress from this server's status; `None` if it does not lead.
+    /// Extracts the progress from this server's status. Returns `None` if this server is not the
+    /// leader.
     #[must_use]
     pub fn of(status: &Status) -> Option<Self> {
         let members = status.members.iter().map(|(id, member)| {
@@ -87,7 +88,7 @@ mod tests {
     use crate::ledger::testing::{mk_member, mk_status};
 
     #[test]
-    fn what_the_leader_knows_is_laid_over_what_another_member_knows() {
+    fn leader_progress_is_merged_into_follower_status() {
         let leader = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(4), Some(90))]);
         let mut own = mk_status(2, [mk_member(1, true, None, None), mk_member(2, true, None, None)]);
         (own.role, own.last_log_index, own.leader) = (Role::Follower, Some(96), Some(1));
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_the_leader_did_not_name_is_not_known() {
+    fn member_missing_from_leader_progress_has_unknown_lag() {
         let leader = mk_status(1, [mk_member(1, true, None, Some(0))]);
         let own = mk_status(2, [mk_member(1, true, None, None), mk_member(3, false, Some(0), Some(0))]);
         let seen = Progress::of(&leader).unwrap().seen_from(1, own);

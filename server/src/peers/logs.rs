@@ -8,32 +8,32 @@ use muster_state::NodeId;
 
 use crate::sessions::{OutputLine, Sessions};
 
-/// The longest that a request waits for a new line. The caller then asks again.
+/// The maximum time that a request waits for a new line. The caller then polls again.
 pub const WAIT_MAX: Duration = Duration::from_secs(20);
-/// Lines of one answer, each of 1 KiB at most.
+/// Maximum lines per response. Each line is at most 1 KiB.
 const LINES_MAX: usize = 500;
 
-/// A reader's position in a server's log lines of one node.
+/// A reader's position in one node's agent log on one server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
-    /// Which start of the server it read from.
+    /// The generation (start count) of the server that the lines were read from.
     pub start: u64,
-    /// The last line.
+    /// The sequence number of the last line read.
     pub sequence: u64,
 }
 
-/// A request for the lines after a cursor.
+/// A request for the agent log lines after a cursor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogAsk {
-    /// The node.
+    /// The node whose agent log is read.
     pub node: NodeId,
-    /// After what.
+    /// The position after which to read.
     pub after: Cursor,
-    /// How long the answer may wait for a line; at most [`WAIT_MAX`].
+    /// How long to wait for a new line; at most [`WAIT_MAX`].
     pub wait: Duration,
 }
 
-/// Lines, oldest first.
+/// A batch of agent log lines, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPart {
     /// The position after the last line.
@@ -42,8 +42,8 @@ pub struct LogPart {
     pub lines: Vec<OutputLine>,
 }
 
-/// Reads lines. `start` is this server's generation; a cursor from another generation starts at the
-/// beginning.
+/// Reads the agent log lines requested by `ask`. `start` is this server's generation; a cursor from
+/// another generation reads from the beginning.
 pub async fn read(sessions: &Sessions, start: u64, ask: &LogAsk) -> LogPart {
     let after = if ask.after.start == start { ask.after.sequence } else { 0 };
     let mut lines = sessions.next_lines(&ask.node, after, ask.wait.min(WAIT_MAX)).await;

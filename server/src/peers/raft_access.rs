@@ -1,9 +1,9 @@
-//! Blocks Raft messages until peers have accepted this start. A server that has lost acknowledged
-//! data must not vote or count towards a quorum before a peer can detect that.
+//! Blocks Raft messages until peers have accepted this server's start. A server that has lost
+//! acknowledged data must not vote or count towards a quorum before a peer can detect that.
 //!
-//! No message passes until one peer has accepted this start, and none to or from a peer that was
-//! asked and has not answered. So when a peer checks this start, it has not yet received any Raft
-//! message from it.
+//! No message passes until one peer has accepted the start, and none to or from a peer that was
+//! asked and has not responded. So when a peer checks the start, it has not yet received any Raft
+//! message from this process.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use muster_consensus::ServerId;
 use parking_lot::Mutex;
 
-/// With which peers Raft's messages may be exchanged; with none at first. Clones share it.
+/// The set of peers with which Raft messages may be exchanged; initially none. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct RaftAccess(Arc<Inner>);
 
@@ -33,13 +33,14 @@ struct State {
 }
 
 impl RaftAccess {
-    /// Requires that each of these peers accepts this start before messages are exchanged with it.
+    /// Requires each of these peers to accept this server's start before messages are exchanged
+    /// with it.
     pub fn require(&self, peers: impl IntoIterator<Item = ServerId>) {
         self.0.state.lock().unconfirmed.extend(peers);
     }
 
     /// Records a call from a peer. Even a peer that is not in the log is then asked to accept this
-    /// start, because those in the log may be gone.
+    /// server's start, because the peers in the log may be gone.
     pub fn called_by(&self, peer: ServerId) {
         let mut state = self.0.state.lock();
         if !state.allowed && !state.accepted_by.contains(&peer) && state.unconfirmed.insert(peer) {
@@ -48,18 +49,18 @@ impl RaftAccess {
         }
     }
 
-    /// Waits until such a peer has called.
+    /// Waits until a new peer calls that must be asked to accept this server's start.
     pub async fn called(&self) {
         self.0.called.notified().await;
     }
 
-    /// Returns the peers that have not accepted this start yet.
+    /// Returns the peers that have not accepted this server's start yet.
     #[must_use]
     pub fn unconfirmed(&self) -> BTreeSet<ServerId> {
         self.0.state.lock().unconfirmed.clone()
     }
 
-    /// Notes that the peer has accepted this start.
+    /// Records that the peer has accepted this server's start.
     pub fn accepted_by(&self, peer: ServerId) {
         let mut state = self.0.state.lock();
         state.unconfirmed.remove(&peer);
@@ -78,7 +79,7 @@ impl RaftAccess {
         state.allowed
     }
 
-    /// Waits until messages are allowed at all.
+    /// Waits until Raft messages are enabled.
     pub async fn until_allowed(&self) {
         let opened = self.0.opened.notified();
         if !self.is_allowed() {
@@ -86,13 +87,13 @@ impl RaftAccess {
         }
     }
 
-    /// Whether messages are allowed at all.
+    /// Returns whether Raft messages are enabled. Individual peers may still be blocked.
     #[must_use]
     pub fn is_allowed(&self) -> bool {
         self.0.state.lock().allowed
     }
 
-    /// Whether messages are exchanged with that peer.
+    /// Returns whether Raft messages may be exchanged with `peer`.
     #[must_use]
     pub fn allows(&self, peer: ServerId) -> bool {
         let state = self.0.state.lock();
@@ -105,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_message_passes_before_it_is_allowed_and_none_of_a_peer_that_has_not_answered() {
+    fn messages_are_blocked_until_allowed_and_peer_accepts() {
         let access = RaftAccess::default();
         access.require([2, 3]);
         access.accepted_by(2);
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_calls_too_early_is_asked_unless_it_has_answered() {
+    fn early_caller_must_be_asked_before_allowing_messages() {
         let access = RaftAccess::default();
         access.require([2]);
         access.accepted_by(2);

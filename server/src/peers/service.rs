@@ -39,38 +39,38 @@ use crate::sessions::Sessions;
 #[derive(Clone, Debug)]
 pub struct Caller(pub Arc<muster_trust::Peer>);
 
-/// Answers the calls of other servers.
+/// The gRPC service that handles requests from other servers.
 #[derive(Clone)]
 pub struct PeerServer<M: Machine> {
     /// The fleet's id.
     pub fleet: String,
     /// This server's id.
     pub id: ServerId,
-    /// Where Raft's messages go.
+    /// The handler for Raft messages.
     pub consensus: PeerHandle<M>,
-    /// Calls other servers.
+    /// The client for calls to other servers.
     pub client: Client,
-    /// With which peers Raft's messages may be exchanged.
+    /// The peers with which Raft messages may be exchanged.
     pub access: RaftAccess,
-    /// What peers were seen to promise.
+    /// The votes and log entries that peers were seen to acknowledge.
     pub memory: Memory,
-    /// The server that is asked.
+    /// The handler for requests outside Raft.
     pub backend: Arc<dyn Backend>,
-    /// Whether a server, which does or does not vote, may forward a command: see
+    /// Decides whether a server may forward a command, given its id and whether it is a voter. See
     /// [`super::forwarding::may_forward`].
     pub may_forward: fn(ServerId, bool, &M::Command) -> bool,
-    /// What agents attached here print.
+    /// The sessions of the agents connected to this server, with their logs and tunnels.
     pub sessions: Sessions,
-    /// This server's start.
+    /// The id of this server's current start.
     pub start: Start,
     /// Receives the id and address of any second process that claims to be an already running
     /// server.
     pub copies: mpsc::Sender<(ServerId, Peer)>,
-    /// Ends streams.
+    /// Ends all open streams when cancelled.
     pub stop: CancellationToken,
 }
 
-/// The service for the peers' listener, with its bounds.
+/// Builds the gRPC service for the peer listener, with its message size limits.
 pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl PeerService> {
     PeerServiceServer::new(server)
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -152,7 +152,7 @@ impl<M: Machine> PeerServer<M> {
     async fn of_raft(&self, from: Sender, ask: RaftAsk, attachments: Vec<Vec<u8>>) -> Result<Answer, Status> {
         match ask {
             RaftAsk::Append { vote, previous, committed } => {
-                // The entries need a newer program: the upgrade was finished while this server ran
+                // The entries need a newer binary: the upgrade was finished while this server ran
                 // an older one. Exit only if a voter sent them, so that a learner cannot stop a
                 // voter this way.
                 if let (true, Err(newer)) = (from.votes, codec::check_versions(&attachments)) {
@@ -201,12 +201,12 @@ impl<M: Machine> PeerServer<M> {
         }
         if !proposal.commands().iter().all(|command| (self.may_forward)(from, votes, command)) {
             tracing::warn!(from, votes, "refused a command that this server may not forward");
-            // Unlike other refusals this one is final, so that the sender does not retry until its
-            // callers time out.
+            // Unlike other rejections this one is final, so that the sender does not retry until
+            // its callers time out.
             return Ok(Err(ForwardError::Malformed));
         }
-        // Commands of a newer version would stop servers that do not know them. The sender may just
-        // have learned of a finished upgrade first, so it may retry.
+        // Commands of a newer version would stop servers that do not support them. The sender may
+        // just have learned of a finished upgrade first, so it may retry.
         let needed = proposal.commands().iter().map(M::needed).max().unwrap_or(FIRST);
         if needed > in_force.max(FIRST) {
             return Err(Status::unavailable(Refusal::NotYet { needed, in_force }.to_string()));
@@ -216,7 +216,7 @@ impl<M: Machine> PeerServer<M> {
 
     async fn of_member(&self, from: ServerId, ask: MemberAsk) -> Result<Answer, Status> {
         let votes = self.member(from)?.votes;
-        // Only operators trigger these, and a learner serves no operators.
+        // Only users trigger these requests, and a learner serves no users.
         if !votes && matches!(ask, MemberAsk::HandOver(_) | MemberAsk::ReadLog(_)) {
             return Err(Status::permission_denied(format!("server {from} does not vote: no operator asks through it")));
         }
@@ -236,11 +236,11 @@ impl<M: Machine> PeerServer<M> {
         }
     }
 
-    /// Refuses Raft messages from a server that has not accepted this start yet, or from a process
-    /// that was replaced.
+    /// Rejects Raft messages from a server that has not accepted this server's start yet, or from a
+    /// process that was replaced.
     fn check_raft_sender(&self, from: ServerId, envelope: Option<&Envelope>) -> Result<(), Status> {
         if !self.access.allows(from) {
-            // A removed server is not asked to accept this start.
+            // A removed server is not asked to accept this server's start.
             if !self.backend.standing(from).removed {
                 self.client.addresses().hint(from, address(envelope));
                 self.access.called_by(from);
@@ -256,9 +256,10 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Refuses a voter's certificate for an id that is not in the group, while this server has a
-    /// leader. Consensus accepts one so that a server that is far behind can follow a new leader,
-    /// but no key is recorded for such an id, and a removed voter can certify any.
+    /// Rejects a voter's certificate for an id that is not in the group, while this server has a
+    /// leader. Consensus accepts one so that a server that is far behind can follow a new leader.
+    /// But no key is recorded for such an id, and a removed voter can issue a certificate for any
+    /// id.
     fn check_unknown_voter(&self, from: ServerId) -> Result<(), Status> {
         if !self.consensus.members().contains_key(&from) && self.backend.has_known_leader() {
             return Err(refused(PeerError::NotAMember { from }));
@@ -266,8 +267,8 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Decides whether a server that has started may take part. It may not if its previous process
-    /// still runs.
+    /// Decides whether a starting server may take part in Raft. It may not if its previous process
+    /// is still running.
     async fn judge(&self, from: ServerId, announcement: &Announcement, place: &Peer) -> StartAnswer {
         let logged = self.consensus.members().remove(&from).map(|member| member.peer);
         if let Some(logged) = logged.as_ref().filter(|_| !self.memory.knows(from, announcement.start)) {
@@ -275,8 +276,8 @@ impl<M: Machine> PeerServer<M> {
             if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, place)).await {
                 return StartAnswer::Refused(Refused::Running { address: before.address });
             }
-            // A sole voter acknowledges nothing to anybody, so compare with the committed entries
-            // that this learner has from it.
+            // A sole voter sends no acknowledgements, so compare with the committed entries that
+            // this learner has received from it.
             let ends_at = announcement.last_index.unwrap_or(0);
             if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
                 return StartAnswer::Refused(Refused::LostLog { ends_at, acknowledged });
@@ -294,7 +295,7 @@ impl<M: Machine> PeerServer<M> {
         let _ = self.copies.try_send((server, at));
     }
 
-    /// Where the members are reached, as far as this server knows.
+    /// Returns the best known address of each member.
     fn places(&self) -> BTreeMap<ServerId, Peer> {
         let members = self.consensus.members().into_iter();
         members.map(|(id, member)| (id, self.client.addresses().of(id, &member.peer))).collect()
@@ -321,7 +322,7 @@ impl<M: Machine> PeerServer<M> {
         Ok(*from)
     }
 
-    /// Refuses a server that does not belong to the group, or is to leave it.
+    /// Rejects a server that is not a member of the group, or is being removed.
     fn member(&self, from: ServerId) -> Result<ServerInfo, Status> {
         let standing = self.backend.standing(from);
         if standing.member && !standing.removed {
@@ -331,7 +332,7 @@ impl<M: Machine> PeerServer<M> {
     }
 }
 
-/// Where the sender is reached.
+/// Returns the sender's peer address from the envelope.
 fn address(envelope: Option<&Envelope>) -> Peer {
     Peer { address: envelope.map(|envelope| envelope.address.clone()).unwrap_or_default() }
 }
@@ -354,8 +355,8 @@ fn refused(error: PeerError) -> Status {
     }
 }
 
-/// openraft has stopped or is stopping here. The sender treats this as unreachable and retries
-/// later.
+/// Converts the error of a stopped or stopping openraft. The sender treats the status as
+/// unreachable and retries later.
 fn stopped(error: RaftError<ServerId>) -> Status {
     Status::unavailable(error.to_string())
 }

@@ -19,79 +19,81 @@ use muster_consensus::types::{ServerId, Vote};
 use muster_state::version::Version;
 use parking_lot::Mutex;
 
-/// One start of a server. Two processes on copies of one disk have different ones.
+/// Identifies one start of a server. Two processes running on copies of the same disk have
+/// different values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Start {
-    /// Counts the starts of its data directory.
+    /// The number of times the server has started with its data directory.
     pub generation: u64,
-    /// Random.
+    /// A random number that distinguishes starts with the same generation.
     pub number: u64,
 }
 
 impl Start {
-    /// The start that is taking place.
+    /// Creates the id of a new start in the given generation.
     #[must_use]
     pub fn new(generation: u64) -> Self {
         Self { generation, number: Uuid::new_v4().as_u64_pair().0 }
     }
 }
 
-/// What a server says of itself when it starts.
+/// The state that a server reports to its peers when it starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Announcement {
-    /// Its start.
+    /// The id of this start.
     pub start: Start,
-    /// Nothing was proposed by this start yet.
+    /// Whether the server has proposed nothing since it started.
     pub fresh: bool,
-    /// Index of the last entry of its log.
+    /// The index of the last entry in the server's log.
     pub last_index: Option<u64>,
-    /// The vote on its disk.
+    /// The vote stored on the server's disk.
     pub vote: Option<Vote>,
-    /// Newest version of the state that its program knows.
+    /// The newest state version that the server's binary supports.
     pub knows: Version,
 }
 
-/// What a peer answers.
+/// A peer's response to a start announcement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StartAnswer {
-    /// It may take part.
+    /// The server may take part in Raft.
     Accepted,
-    /// It must not take part.
+    /// The server must not take part in Raft.
     Refused(Refused),
 }
 
-/// Why a server must not take part any more. Its process should end and say so.
+/// The reason why a server must no longer take part in Raft. Its process should report the reason
+/// and exit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refused {
-    /// An operator removed it.
+    /// An administrator removed the server from the fleet.
     #[error("this server was removed from the fleet")]
     Removed,
-    /// Its program can't apply what the log holds by now.
+    /// The server's binary is too old to apply the current log.
     #[error("the fleet's state has version {in_force}, and this program knows {knows} at most")]
     ProgramTooOld {
-        /// The newest version that it knows.
+        /// The newest state version that the binary supports.
         knows: Version,
-        /// The fleet's.
+        /// The fleet's current state version.
         in_force: Version,
     },
-    /// Entries are gone.
+    /// The server has lost log entries that it acknowledged.
     #[error(
         "this server has lost what it acknowledged: its log ends at {ends_at}, but a peer saw it acknowledge {acknowledged}"
     )]
     LostLog {
-        /// Index of the last entry it has; 0: none.
+        /// The index of the server's last entry, or 0 if it has none.
         ends_at: u64,
-        /// Index of the last entry that a peer saw it acknowledge.
+        /// The index of the last entry that a peer saw the server acknowledge.
         acknowledged: u64,
     },
-    /// A vote is gone.
+    /// The server has lost a vote that it cast.
     #[error(
         "this server has lost what it promised: its vote is of term {term}, but a peer saw it vote otherwise in term {given}"
     )]
     LostVote {
-        /// Term of the vote it has; 0: none.
+        /// The term of the server's stored vote, or 0 if it has none.
         term: u64,
-        /// Term of the vote that a peer saw.
+        /// The term of the vote that a peer saw.
         given: u64,
     },
     /// The data directory is a copy, or was restored from one.
@@ -99,21 +101,22 @@ pub enum Refused {
         "this server's data is a copy or was set back: it says that it starts for the {generation}. time, but a peer knows of its {known}. start"
     )]
     StaleGeneration {
-        /// The start it says it is.
+        /// The generation (start count) that the server reported.
         generation: u64,
-        /// The newest start a peer knows of; the same number, if another start has used it.
+        /// The newest generation known to a peer. It equals `generation` if another start has used
+        /// that number.
         known: u64,
     },
-    /// Another process is this server.
+    /// Another process is running with this server's id.
     #[error("another process runs as this server, at {address}: one of the two has a copy of the other's data")]
     Running {
-        /// `host:port` of its listener for peers.
+        /// The `host:port` of the other process's peer listener.
         address: String,
     },
 }
 
 impl Refused {
-    /// What an operator does about it, for server `id`.
+    /// Returns the recovery instructions for the administrator of server `id`.
     #[must_use]
     pub fn advice(&self, id: ServerId) -> String {
         let again = "wipe its data directory and bring it in as a new one with `muster server join`";
@@ -142,7 +145,8 @@ pub struct Memory(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct PeerHistory {
-    /// Index of the last entry it acknowledged, and the term of the leader it acknowledged it to.
+    /// The index of the last entry that the peer acknowledged, and the term of the leader that
+    /// received the acknowledgement.
     acknowledged: Option<(u64, u64)>,
     vote: Option<Vote>,
     start: Option<Start>,
@@ -166,18 +170,18 @@ impl Memory {
         }
     }
 
-    /// The server has this vote on its disk.
+    /// Records that `server` has stored `vote` on its disk.
     pub fn voted(&self, server: ServerId, vote: Vote) {
         raise(&mut self.0.lock().entry(server).or_default().vote, vote);
     }
 
-    /// Whether that server takes part with this start, as far as was seen.
+    /// Returns whether `start` is the latest known start of `server`.
     pub fn knows(&self, server: ServerId, start: Start) -> bool {
         self.0.lock().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
-    /// Records a message from this start. Returns false if another process has since replaced it;
-    /// its messages must then be ignored.
+    /// Records a message from the given start of `server`. Returns false if another process has
+    /// since replaced it; its messages must then be ignored.
     pub fn hears(&self, server: ServerId, start: Start) -> bool {
         let mut all = self.0.lock();
         let known = &mut all.entry(server).or_default().start;
@@ -188,9 +192,9 @@ impl Memory {
         !is_over
     }
 
-    /// Checks an announcement against this memory and the state, and remembers the start if it is
-    /// accepted. An unknown server is accepted: it joined after this server's state, and an
-    /// operator approved its certificate.
+    /// Checks an announcement against the recorded acknowledgements and the state, and records the
+    /// start if it is accepted. An unknown server is accepted: it joined after this server's state
+    /// was last updated, and an administrator approved its certificate.
     pub fn judged(&self, server: ServerId, announcement: &Announcement, standing: ServerInfo) -> StartAnswer {
         if standing.removed {
             return StartAnswer::Refused(Refused::Removed);

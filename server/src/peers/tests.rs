@@ -1,4 +1,4 @@
-//! Servers of one process over real sockets, with real certificates.
+//! Tests that run several servers in one process, with real sockets and certificates.
 
 mod connections;
 mod group;

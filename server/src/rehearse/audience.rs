@@ -1,5 +1,5 @@
-//! The person who watches a rehearsal. At a terminal the rehearsal waits for that person, runs
-//! slowly enough to follow, and stays afterwards. Anywhere else it runs at once and ends by itself.
+//! Interactive mode of the demo. On a terminal, the demo waits for the user, runs slowly enough to
+//! follow, and keeps running afterwards. Otherwise it starts immediately and exits when done.
 
 use std::io::{IsTerminal as _, stdin, stdout};
 use std::time::Duration;
@@ -7,28 +7,29 @@ use std::time::Duration;
 use muster_cli::dashboard::RehearsalPages;
 use rustix::{process::getpgrp, termios::tcgetpgrp};
 
-/// How long a rehearsal waits for its page to be opened.
+/// How long the demo waits for its dashboard to be opened.
 const BEGIN_AFTER: Duration = Duration::from_secs(20);
-/// Shortest and longest time of one kubeadm phase when somebody watches. Eleven machines then take
-/// about 45 seconds.
+/// Minimum and maximum duration of a kubeadm phase in interactive mode. 11 machines then take about
+/// 45 seconds.
 const SLOW_PHASE: (Duration, Duration) = (Duration::from_millis(1500), Duration::from_millis(2500));
-/// A rehearsal with more machines is a measurement, and is never slowed down.
+/// Maximum number of machines for which the demo is slowed down. Larger runs are benchmarks.
 const SLOW_MACHINES_MAX: u32 = 40;
 
-/// Whether this process runs in the foreground of a terminal, and prints to it.
+/// Returns whether this process runs in the foreground of a terminal and prints to it.
 pub(super) fn is_there() -> bool {
     stdout().is_terminal() && tcgetpgrp(stdin()) == Ok(getpgrp())
 }
 
-/// The time of a kubeadm phase for so many machines, if it is longer than usual.
+/// Returns the slowed-down duration range of a kubeadm phase, or `None` if there are too many
+/// machines.
 pub(super) fn slow_phase(machines: u32) -> Option<(Duration, Duration)> {
     (machines <= SLOW_MACHINES_MAX).then_some(SLOW_PHASE)
 }
 
-/// Waits until the page was opened or Enter was pressed, but no longer than [`BEGIN_AFTER`].
+/// Waits until the dashboard is opened or Enter is pressed, for at most [`BEGIN_AFTER`].
 pub(super) async fn wait(pages: &RehearsalPages) {
     eprintln!("It begins when you have opened the page or pressed Enter, or in {} s.", BEGIN_AFTER.as_secs());
-    // Not tokio's standard input: the runtime would wait for the line before it ends.
+    // Avoid tokio's stdin: a pending read would block runtime shutdown.
     let (pressed, enter) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || pressed.send(stdin().read_line(&mut String::new())));
     tokio::select! {

@@ -1,4 +1,4 @@
-//! Injects the fault, and measures how long it takes until there is a leader again.
+//! Injects the demo's fault and measures the time until a new leader is elected.
 
 use muster_cli::{args::Fault, client::Session};
 use muster_proto::admin::v1::{Kind, Status, put::Item};
@@ -10,8 +10,8 @@ use super::{
     servers::Servers,
 };
 
-/// Injects the fault and waits until the servers have recovered. Returns what happened and when,
-/// as a part of a sentence.
+/// Injects the fault and waits until the servers have recovered. Returns a clause for the final
+/// summary that describes the fault and its time.
 pub(super) async fn strike(
     fault: Fault,
     session: &Session,
@@ -27,7 +27,7 @@ pub(super) async fn strike(
         machines.start();
         return Ok(format!("all of them restarted after {at:.1} s"));
     }
-    // On a busy host the servers may be in an election just now.
+    // On a busy host, an election may be in progress.
     let old = first(session, Kind::Status, "a server leads", |item| led_after(0, item)).await?;
     let (verb, done, frozen) = if fault == Fault::LeaderKilled {
         servers.kill(old.leader_id)?;
@@ -47,7 +47,7 @@ pub(super) async fn strike(
     Ok(format!("the leader was {done} after {at:.1} s"))
 }
 
-/// The status in `item`, if it names a leader of a later term than `term`.
+/// Returns the status in `item` if it has a leader in a term later than `term`.
 fn led_after(term: u64, item: Item) -> Option<Status> {
     match item {
         Item::Status(status) if status.leader_id != 0 && status.raft_term > term => Some(status),
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_election_is_waited_out_before_the_fault_and_after_it() {
+    fn led_after_requires_leader_in_later_term() {
         let status = |leader_id, raft_term| Item::Status(Status { leader_id, raft_term, ..Status::default() });
         assert!(led_after(0, status(0, 3)).is_none() && led_after(3, status(1, 3)).is_none());
         assert!(led_after(0, status(1, 3)).is_some() && led_after(3, status(2, 4)).is_some());

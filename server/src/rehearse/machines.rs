@@ -1,5 +1,5 @@
-//! Rehearsed machines: for each the agent's own loop with a state directory and hardware facts of
-//! its own.
+//! Simulated machines. Each runs the real agent loop with its own state directory and hardware
+//! facts.
 
 use std::{
     fmt::Display,
@@ -20,21 +20,21 @@ use uuid::Uuid;
 
 use muster_cli::muster_token::MusterToken;
 
-/// The file in a machine's directory that names its faults.
+/// Name of the file in a machine's directory that lists its injected faults.
 const FAULTS: &str = "rehearsal.faults";
 
-/// How the names of a rehearsal's temporary directories begin.
+/// Name prefix of the demo's temporary directories.
 pub(super) const DIRECTORY_PREFIX: &str = "muster-rehearsal-";
-/// The most machines that keep their files on the disk. With 5,000 on one disk, creating their
-/// files took more processor time than the servers did.
+/// Maximum number of machines whose files are stored on disk. With 5,000 on one disk, creating
+/// their files took more CPU time than the servers did.
 const ON_DISK_MAX: u32 = 2_000;
-/// Where Linux has a file system in memory.
+/// Mount point of the standard Linux tmpfs.
 const IN_MEMORY: &str = "/dev/shm";
-/// What the files of one machine take there, with room to spare: a page for each of a handful.
+/// Generous estimate of the tmpfs space per machine: a handful of files of one page each.
 const MACHINE_BYTES: u64 = 64 * 1024;
 
-/// A private directory in memory for the files of so many machines, where a network-booted machine
-/// has them too. `None` if they are few, or if there is no room.
+/// Creates a private tmpfs directory for the machines' files (a network-booted machine also keeps
+/// them in memory). Returns `None` if there are at most `ON_DISK_MAX` machines or not enough space.
 pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
     let room = rustix::fs::statvfs(IN_MEMORY).ok()?;
     let fits = room.f_bavail.saturating_mul(room.f_frsize) >= u64::from(machines) * MACHINE_BYTES;
@@ -43,17 +43,17 @@ pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
     (machines > ON_DISK_MAX && fits).then(|| private.tempdir_in(IN_MEMORY).ok())?
 }
 
-/// All machines of a rehearsal.
+/// All simulated machines of a demo.
 pub(super) struct Machines {
     home: PathBuf,
-    /// A random number that keeps the machines of two rehearsals on one fleet distinct.
+    /// Random number that keeps the machines of two demos on one fleet distinct.
     rehearsal: u16,
     all: Vec<Machine>,
     running: JoinSet<anyhow::Result<()>>,
     power: CancellationToken,
-    /// Shortest and longest time of a kubeadm phase, for machines that are added from now on.
+    /// Minimum and maximum duration of a kubeadm phase, for machines added later.
     pub(super) phase: (Duration, Duration),
-    /// Whether those that are added from now on can be given faults.
+    /// Whether machines added later support fault injection.
     pub(super) have_faults: bool,
 }
 
@@ -64,7 +64,7 @@ struct Machine {
     name: String,
 }
 
-/// What machines are told of a fleet: where they ask first, and its pin.
+/// The enrolment URLs and root CA pin that machines use to contact a fleet.
 pub(super) struct EnrolmentEndpoint {
     servers: Vec<ServerUrl>,
     pin: Pin,
@@ -78,7 +78,7 @@ impl EnrolmentEndpoint {
 }
 
 impl Machines {
-    /// None yet; what they write will lie below `home`.
+    /// Creates an empty set of machines that store their files under `home`.
     pub(super) fn new(home: &Path) -> Self {
         let home = home.join("machines");
         let [first, second, ..] = Uuid::new_v4().into_bytes();
@@ -95,7 +95,7 @@ impl Machines {
         }
     }
 
-    /// One more, which knows where to ask and has a token.
+    /// Adds a machine that will enrol at `endpoint` with `token`.
     pub(super) fn add(&mut self, name: &str, endpoint: &EnrolmentEndpoint, token: &MusterToken) -> anyhow::Result<()> {
         let state_dir = self.home.join(name);
         std::fs::create_dir_all(&state_dir).with_context(|| state_dir.display().to_string())?;
@@ -116,7 +116,7 @@ impl Machines {
         Ok(())
     }
 
-    /// Of the machine that is added next.
+    /// Returns unique hardware facts for the next machine.
     fn facts(&self, name: &str) -> Facts {
         let (run, number) = (self.rehearsal, u32::try_from(self.all.len() + 1).unwrap_or(u32::MAX));
         let [_, high, middle, low] = number.to_be_bytes();
@@ -131,13 +131,13 @@ impl Machines {
         }
     }
 
-    /// Gives the machines whose names begin so these faults, and no others.
+    /// Replaces the injected faults of all machines whose names start with `prefix`.
     pub(super) fn set_faults(&self, prefix: &str, faults: &str) -> std::io::Result<()> {
         let mut meant = self.all.iter().filter(|machine| machine.name.starts_with(prefix));
         meant.try_for_each(|machine| std::fs::write(self.home.join(&machine.name).join(FAULTS), faults))
     }
 
-    /// Turns them all on.
+    /// Starts the agents of all machines.
     pub(super) fn start(&mut self) {
         self.power = CancellationToken::new();
         for machine in &self.all {
@@ -145,16 +145,16 @@ impl Machines {
         }
     }
 
-    /// Stops their agents; those that are at a step get a second for it.
+    /// Stops all agents. A running step gets a grace period of 1 second.
     pub(super) async fn stop(&mut self) {
         self.power.cancel();
         while self.running.join_next().await.is_some() {}
     }
 
-    /// Does `work` while all of them run.
+    /// Runs `work` while monitoring the agents.
     ///
     /// # Errors
-    /// As `work`, and if an agent ends.
+    /// Fails if `work` fails or an agent exits.
     pub(super) async fn meanwhile<T>(&mut self, work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
         let why: &dyn Display = &tokio::select! {
             outcome = work => return outcome,
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_machines_stay_on_the_disk_and_so_do_more_than_memory_holds() {
+    fn tmpfs_is_not_used_for_too_few_or_too_many_machines() {
         assert!(directory_in_memory(ON_DISK_MAX).is_none());
         assert!(directory_in_memory(u32::MAX).is_none());
     }

@@ -1,5 +1,5 @@
-//! What a person sees meanwhile: a bar on a terminal, elsewhere a line when something has changed,
-//! each second at most.
+//! Progress output of the demo: a progress bar on a terminal, otherwise a line per change, at most
+//! once per second.
 
 use std::{
     collections::BTreeMap,
@@ -18,15 +18,15 @@ use muster_cli::dashboard::RehearsalPages;
 
 use super::too_slow;
 
-/// Between two lines.
+/// Minimum interval between progress lines.
 pub(super) const SAY_AGAIN: Duration = Duration::from_secs(1);
-/// If nothing moves for so long, nothing will.
+/// Time without progress after which the demo fails.
 pub(super) const STANDSTILL: Duration = Duration::from_secs(60);
 
-/// How many machines are in each phase.
+/// Number of machines in each phase.
 type Phases = BTreeMap<Phase, u32>;
 
-/// How far the machines of one cluster are.
+/// Tracks and displays the join progress of one cluster's machines.
 pub(super) struct Progress<'a> {
     session: &'a Session,
     cluster: &'a str,
@@ -38,7 +38,8 @@ pub(super) struct Progress<'a> {
     pages: Option<&'a RehearsalPages>,
 }
 
-/// Watches a kind until `pick` takes one of it.
+/// Watches resources of `kind` until `pick` returns a value. `what` names the awaited condition in
+/// the timeout error.
 pub(super) async fn first<T>(
     session: &Session,
     kind: Kind,
@@ -58,7 +59,7 @@ pub(super) async fn first<T>(
     timeout(STANDSTILL, Box::pin(watching)).await.map_err(|_| too_slow(format!("{what}: not within {STANDSTILL:?}")))?
 }
 
-/// Half of the machines have begun to join.
+/// Returns whether at least half of the machines have started to join.
 pub(super) fn is_half_way(phases: &Phases, total: u32) -> bool {
     let under_way = phases.iter().filter(|(phase, _)| (Phase::Preparing..=Phase::Ready).contains(*phase));
     under_way.map(|(_, count)| count).sum::<u32>() * 2 >= total
@@ -84,10 +85,11 @@ impl<'a> Progress<'a> {
         Self { session, cluster, total, began: Instant::now(), phases: Phases::new(), said: None, bar, pages }
     }
 
-    /// Watches until `reached`. Servers may be away meanwhile: a fail-over takes about a second.
+    /// Watches the cluster until `reached` returns true. Tolerates unreachable servers, since a
+    /// failover takes about a second.
     ///
     /// # Errors
-    /// If nothing moves any more.
+    /// Fails if there is no progress for `STANDSTILL`.
     pub(super) async fn until(&mut self, reached: impl Fn(&Phases, u32) -> bool) -> anyhow::Result<()> {
         let mut moved = Instant::now();
         let request = WatchRequest { cluster: self.cluster.to_owned(), ..WatchRequest::default() };
@@ -130,7 +132,7 @@ impl<'a> Progress<'a> {
         }
     }
 
-    /// A line between the others.
+    /// Prints a timestamped line without disturbing the progress bar.
     pub(super) fn say(&self, line: &str) {
         let line = format!("{:7.3}s  {line}", self.began.elapsed().as_secs_f64());
         match self.bar.as_ref().filter(|bar| !bar.is_finished()) {
@@ -139,14 +141,15 @@ impl<'a> Progress<'a> {
         }
     }
 
-    /// Shows a sentence on the rehearsal's pages, if it has any.
+    /// Shows a sentence on the demo's dashboard, if there is one.
     pub(super) fn tell_pages(&self, sentence: &str) {
         if let Some(pages) = self.pages {
             pages.say(sentence);
         }
     }
 
-    /// Marks this moment in the time picture. Returns the seconds since the beginning.
+    /// Adds a marker at the current time to the dashboard's timeline. Returns the seconds since the
+    /// start.
     pub(super) fn mark(&self, words: &str) -> f64 {
         if let Some(pages) = self.pages {
             pages.mark(words);

@@ -1,4 +1,5 @@
-//! What came out: how long each phase took, what it cost the servers, and that nothing was lost.
+//! The demo's final report: phase durations, server resource usage, and the check that no state was
+//! lost.
 
 use std::{
     collections::BTreeMap,
@@ -10,10 +11,10 @@ use muster_proto::admin::v1::Node;
 
 use super::servers::Usage;
 
-/// More machines than these are not listed one by one.
+/// Maximum number of machines that are listed individually.
 const LISTED_MAX: usize = 40;
 
-/// A rehearsal that runs.
+/// Measurements of a running demo.
 pub(super) struct Report {
     began: Instant,
     before: Option<Usage>,
@@ -30,7 +31,7 @@ impl Report {
     /// Compares the nodes with their records from before the fault.
     ///
     /// # Errors
-    /// If one is gone, has a different history, or had to start again.
+    /// Fails if a node is missing, has a different phase history, or had to restart its join.
     pub(super) fn nothing_was_lost(&mut self, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {
@@ -48,7 +49,8 @@ impl Report {
         Ok(())
     }
 
-    /// Prints it to standard output, when all machines are Ready and the servers have used so much.
+    /// Prints the report to standard output. `usage` is the servers' resource usage once all
+    /// machines are Ready.
     pub(super) fn print(&self, nodes: &[Node], usage: Option<Usage>) {
         let (took, total) = (self.began.elapsed(), nodes.len());
         if total <= LISTED_MAX {
@@ -96,8 +98,8 @@ fn list(nodes: &[Node]) {
     println!();
 }
 
-/// Time spent in each phase by each machine that passed it, in the order in which phases were first
-/// entered.
+/// Returns the milliseconds that each machine spent in each phase, with phases ordered by when they
+/// were first entered.
 fn phases(nodes: &[Node]) -> Vec<(String, Vec<u64>)> {
     let (mut spans, mut first): (BTreeMap<&str, Vec<u64>>, BTreeMap<&str, u64>) = Default::default();
     for span in nodes.iter().flat_map(|node| &node.timeline).filter(|span| span.left_unix_ms != 0) {

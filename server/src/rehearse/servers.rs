@@ -1,4 +1,4 @@
-//! Servers of a rehearsal: processes of this very program, so that one of them can really be
+//! The demo's servers. They run as child processes of the current binary, so that one can really be
 //! killed.
 
 use std::{
@@ -23,36 +23,37 @@ use muster_proto::admin::v1::{
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::{Instant, sleep};
 
-/// A start or a join takes a second or two on a laptop; a busy machine needs more.
+/// Timeout for a server to start or join. This takes 1 to 2 seconds on a laptop and longer on a
+/// busy host.
 const STEP_WITHIN: Duration = Duration::from_secs(60);
-/// Between two looks at something that takes moments.
+/// Poll interval for conditions that are expected to hold soon.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// How long a server may take to stop in order.
+/// Timeout for a graceful server shutdown.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
-/// A learner must have kept up for this long before it votes. A real fleet waits longer; nobody
-/// wants to watch that.
+/// How long a learner must keep up before it is promoted. Shorter than in production to keep the
+/// demo fast.
 const PROMOTE_AFTER: &str = "500ms";
 
-/// All servers, by their number from one; none if the rehearsal is on a fleet that exists. Dropping
-/// it kills what still runs.
+/// The servers started by the demo, numbered from 1. Empty when using an existing fleet. Kills any
+/// remaining processes on drop.
 pub(super) struct Servers {
     home: PathBuf,
     program: PathBuf,
     processes: Vec<Process>,
-    /// Processor time used by servers that were killed.
+    /// CPU time used by servers that were killed.
     gone: Duration,
 }
 
-/// What servers have used.
+/// Resource usage of the servers.
 #[derive(Clone, Copy)]
 pub(super) struct Usage {
-    /// Processor time of all, also of those that were killed.
+    /// Total CPU time, including killed servers.
     pub(super) processor: Duration,
-    /// Bytes that they have now; `None` if one was killed.
+    /// Current resident memory in bytes, or `None` if a server was killed.
     pub(super) memory: Option<u64>,
 }
 
-/// What a process has used; `None` if it has ended, or the kernel does not tell.
+/// Returns a process's resource usage, or `None` if it has exited or procfs cannot be read.
 fn used_by(process: &Child) -> Option<Usage> {
     let stat =
         procfs::process::Process::new(i32::try_from(process.id()).ok()?).and_then(|process| process.stat()).ok()?;
@@ -67,7 +68,7 @@ pub(super) struct Frozen(Pid);
 
 impl Drop for Frozen {
     fn drop(&mut self) {
-        // It may have been killed meanwhile.
+        // The process may already have been killed.
         let _ = kill_process(self.0, Signal::CONT);
     }
 }
@@ -91,7 +92,7 @@ struct Ports {
 impl Drop for Servers {
     fn drop(&mut self) {
         for process in &mut self.processes {
-            // It may have ended by itself; then there is nothing to kill and nothing to say.
+            // Ignore errors: the process may already have exited.
             let _ = process.child.kill();
             let _ = process.child.wait();
         }
@@ -99,13 +100,13 @@ impl Drop for Servers {
 }
 
 impl Servers {
-    /// None yet; everything will lie below `home`.
+    /// Creates an empty set of servers that store their files under `home`.
     pub(super) fn new(home: &Path) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("this program's own path")?;
         Ok(Self { home: home.to_owned(), program, processes: Vec::new(), gone: Duration::ZERO })
     }
 
-    /// Starts a fleet of `count` voters, and returns a context for all of them.
+    /// Starts a fleet of `count` voters and returns a client context that lists all of them.
     pub(super) async fn found_fleet(&mut self, count: u32) -> anyhow::Result<Context> {
         let first = self.found().await?;
         let session = Session::of_context(&first, None)?;
@@ -116,7 +117,7 @@ impl Servers {
         self.know_all(&session, first).await
     }
 
-    /// Starts the first server, which founds the fleet, and waits for its operator's context.
+    /// Starts the first server, which creates the fleet, and waits for the administrator's context.
     async fn found(&mut self) -> anyhow::Result<Context> {
         self.serve(1)?;
         let file = self.founder_context_file();
@@ -125,8 +126,8 @@ impl Servers {
         self.until("the first server serves", written).await
     }
 
-    /// Adds a server as an operator would: a token, a join, an approval of the fingerprint, a
-    /// promotion.
+    /// Adds a server as an administrator would: creates a token, joins, approves the fingerprint
+    /// and promotes.
     async fn add(&mut self, session: &Session, pin: &str) -> anyhow::Result<()> {
         let folder = self.home.join(format!("server-{}", self.processes.len() + 1));
         let (config, ports) = self.prepare(self.processes.len() + 1)?;
@@ -153,7 +154,7 @@ impl Servers {
         Ok(())
     }
 
-    /// Writes a context that names all servers.
+    /// Writes a client context that lists all servers.
     async fn know_all(&self, session: &Session, first: Context) -> anyhow::Result<Context> {
         let request = ListServersRequest::default();
         let servers = session.call(async |mut client| client.list_servers(request).await).await?.items;
@@ -163,23 +164,23 @@ impl Servers {
         Ok(context)
     }
 
-    /// Where machines find the servers.
+    /// Returns the enrolment URLs of all servers.
     pub(super) fn enrolment_urls(&self) -> Vec<String> {
         self.processes.iter().map(|process| format!("https://127.0.0.1:{}", process.ports.enrolment)).collect()
     }
 
-    /// Where the operator's context is written.
+    /// Returns the path of the demo's client context file.
     pub(super) fn context_file(&self) -> PathBuf {
         self.home.join("config.toml")
     }
 
-    /// Where the first server writes its context. It writes again whenever a server joins, so the
-    /// rehearsal has a file of its own.
+    /// Returns the path where the first server writes its context. The server rewrites this file
+    /// whenever another server joins, so the demo uses a separate one.
     fn founder_context_file(&self) -> PathBuf {
         self.home.join("founder.toml")
     }
 
-    /// What they have used; `None` without servers on this host.
+    /// Returns the servers' resource usage, or `None` if no servers run on this host.
     pub(super) fn usage(&self) -> Option<Usage> {
         let running = self.processes.iter().filter(|process| !process.killed);
         let figures: Vec<Usage> = running.map(|process| used_by(&process.child)).collect::<Option<_>>()?;
@@ -189,7 +190,7 @@ impl Servers {
         (!figures.is_empty()).then_some(Usage { processor, memory })
     }
 
-    /// SIGSTOP: its connections stay, and nothing comes from it.
+    /// Suspends a server with SIGSTOP. Its connections stay open but silent.
     pub(super) fn freeze(&mut self, id: u64) -> anyhow::Result<Frozen> {
         let pid = Pid::from_child(&self.process(id)?.child);
         kill_process(pid, Signal::STOP)?;
@@ -201,7 +202,7 @@ impl Servers {
         process.with_context(|| format!("server {id} was not started by this demo"))
     }
 
-    /// SIGKILL: the server cannot clean up, as in a power cut.
+    /// Kills a server with SIGKILL, so that it cannot clean up, as in a power cut.
     pub(super) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
         let used = used_by(&self.process(id)?.child);
         self.gone += used.map_or(Duration::ZERO, |figures| figures.processor);
@@ -212,7 +213,7 @@ impl Servers {
         Ok(())
     }
 
-    /// An error if a server ended that nobody killed.
+    /// Returns an error if a server exited unexpectedly.
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
         for process in self.processes.iter_mut().filter(|process| !process.killed) {
             if let Some(status) = process.child.try_wait()? {
@@ -223,7 +224,7 @@ impl Servers {
         Ok(())
     }
 
-    /// Stops in order what still runs.
+    /// Gracefully stops all running servers.
     pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
         for process in &mut self.processes {
             if process.child.try_wait()?.is_none() {
@@ -248,7 +249,7 @@ impl Servers {
         Ok(())
     }
 
-    /// A folder with settings for a server on ports of its own.
+    /// Creates a server's directory and a configuration file with unused ports.
     fn prepare(&self, number: usize) -> anyhow::Result<(PathBuf, Ports)> {
         let folder = self.home.join(format!("server-{number}"));
         fs::create_dir_all(&folder)?;
@@ -265,8 +266,8 @@ impl Servers {
         Ok((config, ports))
     }
 
-    /// A command that runs this program with its output in the server's log, and without the
-    /// caller's `MUSTER_*` variables.
+    /// Returns a command that runs the current binary with its output in the server's log and
+    /// without the caller's `MUSTER_*` variables.
     #[expect(clippy::disallowed_methods, reason = "a child must not take the caller's settings for its own")]
     fn command(&self, folder: &Path) -> Command {
         let mut command = Command::new(&self.program);
@@ -298,7 +299,7 @@ impl Servers {
     }
 }
 
-/// A child that does not outlive an error.
+/// A child process that is killed on drop.
 struct ChildGuard(Child);
 
 impl Drop for ChildGuard {
@@ -309,8 +310,8 @@ impl Drop for ChildGuard {
 }
 
 impl Ports {
-    /// Five ports that are free now. Somebody may take one before the server does; it then says so
-    /// and the rehearsal ends.
+    /// Finds 5 unused ports. If another process takes one before the server binds it, the server
+    /// reports an error and the demo fails.
     fn free() -> anyhow::Result<Self> {
         let sockets: Vec<TcpListener> =
             (0..5).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect::<Result<_, _>>()?;
@@ -333,7 +334,7 @@ async fn server_token(session: &Session) -> anyhow::Result<MusterToken> {
     Ok(token)
 }
 
-/// What an operator does after comparing the fingerprint with the one on the new server's console.
+/// Approves a pending server with the fingerprint that it reported.
 async fn approve(session: &Session, server: &Server) -> anyhow::Result<()> {
     let request = ApproveServerRequest {
         request_id: request_id(),

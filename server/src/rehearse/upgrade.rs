@@ -1,4 +1,5 @@
-//! `muster demo --upgrade`: the next minor version on all machines, with faults.
+//! Implements `muster demo --upgrade`: upgrades all machines to the next minor version while
+//! injecting faults.
 
 use std::time::{Duration, Instant};
 
@@ -23,15 +24,15 @@ use super::{
     too_slow,
 };
 
-/// One minor version after that of the rehearsed cluster.
+/// Target version: one minor version above that of the simulated cluster.
 const TO: &str = "v1.37.0";
-/// The name prefix of the control planes, whose faults the simulated cluster shows.
+/// Name prefix of the control planes. The simulated cluster takes its faults from their reports.
 const CONTROL_PLANES: &str = "control-plane-";
 /// The worker with a Pod that cannot be evicted.
 const BLOCKED: &str = "worker-1";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The upgrade of a rehearsed cluster whose machines are all Ready.
+/// An upgrade of a simulated cluster whose machines are all Ready.
 pub(super) struct Upgrade<'a> {
     pub(super) session: &'a Session,
     pub(super) spec: &'a ClusterSpec,
@@ -40,13 +41,14 @@ pub(super) struct Upgrade<'a> {
 }
 
 impl Upgrade<'_> {
-    /// Returns a sentence on how it went, without its full stop.
+    /// Runs the upgrade and returns a summary sentence without a trailing period.
     ///
     /// # Errors
-    /// If it does not end, a machine lacks the version, or too many were down at once.
+    /// Fails if the upgrade stalls, a machine is not at the target version, or too many workers
+    /// were unavailable at once.
     pub(super) async fn run(mut self, servers: &mut Servers, machines: &mut Machines) -> anyhow::Result<String> {
         let workers = self.spec.pools.iter().find(|pool| pool.role == Role::Worker);
-        // No other name begins with that of the last worker.
+        // Use the last worker, because its name is not a prefix of any other name.
         let mut failing = workers.map(|pool| format!("{}-{}", pool.name, pool.count));
         failing.iter().try_for_each(|name| machines.set_faults(name, "Fails=upgrade-kubelet"))?;
         let blocks = format!("Blocks={BLOCKED}");
@@ -125,7 +127,7 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// The cluster's maintenance after its next change.
+    /// Waits for the cluster's next change and returns its maintenance status.
     async fn next(&self, watch: &mut Watch) -> anyhow::Result<ClusterMaintenance> {
         loop {
             let Ok(update) = timeout(STANDSTILL, Box::pin(watch.next(self.session, Patience::Endless))).await else {
@@ -140,7 +142,8 @@ impl Upgrade<'_> {
     }
 
     async fn retry(&self, name: &str) -> anyhow::Result<()> {
-        // By id: on a fleet that exists, another cluster may have that name too.
+        // Use the node ID: on an existing fleet, another cluster may have a node with the same
+        // name.
         let all = nodes(self.session, &self.spec.name).await?;
         let has_failed = |node: &Node| node.maintenance.as_ref().is_some_and(|it| it.step() == Step::Failed);
         let node = all.into_iter().find(has_failed).with_context(|| format!("{name} has not failed"))?.id;
@@ -150,8 +153,8 @@ impl Upgrade<'_> {
     }
 }
 
-/// Checks that all have the version, and have joined only once. Returns the most workers whose
-/// turns overlapped.
+/// Checks that all nodes run the target version and joined only once. Returns the maximum number of
+/// workers that were under maintenance at once.
 fn check(all: &[Node]) -> anyhow::Result<u32> {
     let mut changes = Vec::new();
     for node in all {

@@ -1,4 +1,4 @@
-//! A map whose entries are found by a secret that only their holder knows.
+//! A map of expiring entries, each looked up by a random secret.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +6,10 @@ use muster_state::Digest;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
-/// Bytes of a secret: nobody guesses one.
+/// Length of a secret in bytes, enough to make guessing infeasible.
 const SECRET_BYTES: usize = 16;
 
-/// The system gives no randomness.
+/// The error returned when the system's random number generator fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no randomness is to be had")]
 pub struct NoRandomness;
@@ -26,17 +26,17 @@ fn hash(secret: &str) -> Digest {
 }
 
 impl<T> ExpiringMap<T> {
-    /// Nothing yet, and no more than `max` at a time.
+    /// Creates an empty map that holds at most `max` entries.
     #[must_use]
     pub fn new(max: usize) -> Self {
         Self { max, things: BTreeMap::new() }
     }
 
-    /// Inserts an entry and returns its new secret. If the map is full, the entry that expires
-    /// first is dropped.
+    /// Inserts an entry that expires at `until`, and returns its new secret. If the map is full,
+    /// the entry that expires first is evicted.
     ///
     /// # Errors
-    /// [`NoRandomness`].
+    /// Returns [`NoRandomness`] if the secret cannot be generated.
     pub fn keep(&mut self, until: Instant, thing: T) -> Result<String, NoRandomness> {
         let mut bytes = [0; SECRET_BYTES];
         aws_lc_rs::rand::fill(&mut bytes).map_err(|_| NoRandomness)?;
@@ -49,23 +49,23 @@ impl<T> ExpiringMap<T> {
         Ok(secret)
     }
 
-    /// What has that secret, if it has not run out.
+    /// Returns the entry for `secret`, unless it has expired.
     #[must_use]
     pub fn find(&self, secret: &str, now: Instant) -> Option<&T> {
         self.things.get(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, thing)| thing)
     }
 
-    /// Like `find`, but removes the entry.
+    /// Removes the entry for `secret` and returns it, unless it has expired.
     pub fn take(&mut self, secret: &str, now: Instant) -> Option<T> {
         self.things.remove(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, thing)| thing)
     }
 
-    /// Forgets the others.
+    /// Retains only the entries for which `is_kept` returns `true`.
     pub fn retain(&mut self, is_kept: impl Fn(&T) -> bool) {
         self.things.retain(|_, (_, thing)| is_kept(thing));
     }
 
-    /// All that is kept.
+    /// Iterates over all entries, including expired ones that have not been removed yet.
     pub fn all(&self) -> impl Iterator<Item = &T> {
         self.things.values().map(|(_, thing)| thing)
     }

@@ -1,4 +1,4 @@
-//! Codes work once, for a while, and are not to be guessed.
+//! Tests that sign-in codes are single-use, expire and are rate-limited.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::clock::now_ms;
 
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
-/// A way in whose certificate was made at that time, and an operator.
+/// Returns a `SignIn` whose certificate was issued at `made_ms`, and a user.
 fn mk_sign_in(made_ms: u64) -> (SignIn, Peer) {
     let pki = FleetPki::generate("web", made_ms).unwrap().pki;
     let identity = pki.issue(&LeafTerms::server("1", vec!["muster.prod".into()]), made_ms).unwrap();
@@ -28,7 +28,7 @@ fn code(link: &str) -> &str {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_code_signs_its_operator_in_once_and_soon() {
+async fn code_is_single_use_and_expires() {
     let (sign_in, ann) = mk_sign_in(now_ms());
     let (first, second) = (sign_in.link(&ann).unwrap(), sign_in.link(&ann).unwrap());
     assert_eq!(sign_in.redeem(code(&first), HERE), Ok(ann));
@@ -38,7 +38,7 @@ async fn a_code_signs_its_operator_in_once_and_soon() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_guesses_is_kept_waiting_and_nobody_else_is() {
+async fn failed_attempts_are_rate_limited_per_network() {
     let (sign_in, ann) = mk_sign_in(now_ms());
     let (links, elsewhere) = ([(); 2].map(|()| sign_in.link(&ann).unwrap()), IpAddr::from([192, 0, 2, 1]));
     for _ in 0..WRONG_MAX {
@@ -51,14 +51,14 @@ async fn whoever_guesses_is_kept_waiting_and_nobody_else_is() {
 }
 
 #[test]
-fn nobody_is_sent_to_pages_whose_certificate_has_run_out() {
+fn link_is_refused_when_certificate_has_expired() {
     let (sign_in, ann) = mk_sign_in(now_ms() - 400 * 24 * 3600 * 1000);
     let refused = sign_in.link(&ann).unwrap_err().to_string();
     assert!(refused.contains("has run out: renew it"), "{refused}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_kept_is_bounded_and_found_by_its_secret_alone() {
+async fn expiring_map_is_bounded_and_keyed_by_secret() {
     let (mut kept, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
     let secrets = [20, 10, 30].map(|seconds| kept.keep(later(seconds), seconds).unwrap());
     let found = secrets.each_ref().map(|secret| kept.find(secret, Instant::now()).copied());

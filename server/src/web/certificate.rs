@@ -1,5 +1,5 @@
-//! The operator's own web certificate, which third-party programs trust. It is reloaded when its
-//! files change.
+//! A user-supplied HTTPS certificate that third-party clients trust. It is reloaded when its files
+//! change.
 
 use std::{
     fmt,
@@ -24,34 +24,35 @@ use zeroize::Zeroizing;
 use super::metrics;
 use crate::clock::now_ms;
 
-/// How often the files are checked. A renewal writes them one after the other, and need not notify
-/// the server.
+/// Interval between checks of the files. A renewal writes them one after the other and need not
+/// notify the server.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
-/// Largest file that is read, in bytes: a chain of a dozen certificates is a fifth of it.
+/// Maximum file size in bytes, about 5 times the size of a chain of 12 certificates.
 const BYTES_MAX: u64 = 256 * 1024;
 
 /// A certificate and its key in PEM files. The last valid pair that was read is presented.
 pub struct WebCertificate {
-    /// The section of the settings that names the files.
+    /// The configuration section that specifies the files.
     section: &'static str,
     certificate: PathBuf,
     key: PathBuf,
-    // Nothing is awaited or computed while it is held.
+    // Nothing is awaited or computed while this lock is held.
     current: RwLock<Current>,
 }
 
 #[derive(Clone)]
 struct Current {
     shown: Arc<CertifiedKey>,
-    /// Of both files.
+    /// SHA-256 digest of both files.
     digest: [u8; 32],
 }
 
 impl WebCertificate {
-    /// What is in these files, which that section of the settings names.
+    /// Loads a certificate chain and its key from PEM files. `section` is the configuration section
+    /// to name in errors.
     ///
     /// # Errors
-    /// If one can't be read, or they do not belong together.
+    /// Fails if a file cannot be read or parsed, or if the key does not match the certificate.
     pub fn read(section: &'static str, (certificate, key): (PathBuf, PathBuf)) -> anyhow::Result<Self> {
         let current = read(&certificate, &key).with_context(|| format!("[{section}]"))?;
         Ok(Self { section, certificate, key, current: RwLock::new(current) })
@@ -69,7 +70,7 @@ impl WebCertificate {
         Ok(is_new)
     }
 
-    /// Looks every minute, until shutdown.
+    /// Reloads the files every minute until shutdown, and reports the certificate's expiry.
     pub async fn follow(self: Arc<Self>, shutdown: CancellationToken) {
         let (mut told, mut was_over) = (false, false);
         loop {
@@ -108,7 +109,7 @@ impl WebCertificate {
         self.shown().cert.first().and_then(|leaf| not_after_ms(leaf).ok())
     }
 
-    /// Returns a message for the operator if the certificate has expired.
+    /// Returns an error message if the certificate has expired.
     pub fn has_run_out(&self) -> Option<String> {
         let end_ms = self.end_ms()?;
         let path = self.certificate.display();
@@ -117,7 +118,7 @@ impl WebCertificate {
         })
     }
 
-    /// Whether the certificate is valid for `host`, a DNS name or an IP address.
+    /// Returns whether the certificate is valid for `host`, a DNS name or an IP address.
     pub fn is_for(&self, host: &str) -> bool {
         self.shown().cert.first().is_some_and(|leaf| is_for_host(leaf, host))
     }

@@ -1,5 +1,5 @@
-//! HTTP/1.1 on one connection, with a limit on what an unknown peer can make us hold and for how
-//! long.
+//! Serves HTTP/1.1 on one connection, with limits on the memory and time that an unauthenticated
+//! peer can use.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,18 +16,19 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 
-/// From the first byte of a request to the end of its header: a probe on a bad line needs less.
+/// Timeout from the first byte of a request to the end of its header. Enough for a probe on a poor
+/// network.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum bytes of a request's header. Expected clients send a few hundred.
 pub(crate) const HEADER_BYTES_MAX: usize = 16 * 1024;
-/// The life of a connection, so that idle ones cannot hold all the places. Scrapers connect again.
+/// Maximum lifetime of a connection, so that idle ones cannot hold all slots. Scrapers reconnect.
 const CONNECTION_LIFE_MAX: Duration = Duration::from_secs(60);
 /// The lifetime of a connection with a download: enough for 3 MiB at 10 KB/s.
 const DOWNLOAD_LIFE_MAX: Duration = Duration::from_secs(5 * 60);
-/// How long answers under way may take after shutdown was asked for.
+/// Time allowed for in-flight responses after shutdown is requested.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
 
-/// An extension of each request that [`serve`] has answered: where it comes from.
+/// Request extension with the client's IP address, added by [`serve`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Remote(pub(crate) IpAddr);
 
@@ -36,7 +37,8 @@ pub(crate) struct Remote(pub(crate) IpAddr);
 pub(crate) struct Download(Arc<AtomicBool>);
 
 impl Download {
-    /// The connection is not cut for its age while this answer is under way.
+    /// Marks the response as a download, which extends the connection's lifetime by
+    /// `DOWNLOAD_LIFE_MAX`.
     pub(crate) fn begins(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -71,7 +73,8 @@ pub(crate) async fn serve<S>(
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
-/// Answers the requests of one connection until it ends, is too old, or `shutdown`.
+/// Serves requests on one connection until it closes, reaches its maximum lifetime, or `shutdown`
+/// is cancelled.
 pub(crate) async fn answer<S>(stream: S, router: Router, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,

@@ -31,7 +31,7 @@ const STATUSES: [(Status, &str); 4] = [
     (Status::NotApplicable, "not_applicable"),
 ];
 
-/// Turns the state into figures. Counters start with what happens after the first look.
+/// Derives metrics from the replicated state. Counters only include changes after the first sample.
 #[derive(Debug, Default)]
 pub struct FleetSampler {
     last: Option<Last>,
@@ -46,8 +46,9 @@ struct Last {
 }
 
 impl FleetSampler {
-    /// Takes one sample. It visits all nodes and tokens while the caller holds the state's lock.
-    /// `now_ms` is the fleet's time: the state's own stands still while nothing changes.
+    /// Takes one sample. Visits all nodes and tokens while the caller holds the state's lock.
+    /// `now_ms` is the current fleet time, needed because the state's own clock only advances with
+    /// commands.
     pub fn sample(&mut self, state: &State, now_ms: u64) {
         nodes(state, now_ms.max(state.now_ms));
         health(state, now_ms.max(state.now_ms));
@@ -84,7 +85,8 @@ impl FleetSampler {
         }
     }
 
-    /// Counts the new events alone. Call it between samples: the state keeps only the latest.
+    /// Counts new events without taking a full sample. Call this between samples, because the state
+    /// keeps only the latest events.
     pub fn count_events(&mut self, state: &State) {
         if let Some(last) = &mut self.last {
             events(state, std::mem::replace(&mut last.event, state.last_event));
@@ -96,8 +98,8 @@ fn role_of(node: &Node) -> Option<Role> {
     node.placement().map(|placement| placement.role)
 }
 
-/// Sets every combination, so that a phase which has emptied goes to 0 instead of staying at its
-/// last figure.
+/// Records node counts for every role and phase, so that an emptied phase drops to 0 instead of
+/// keeping its last value.
 fn nodes(state: &State, now_ms: u64) {
     let mut counts: BTreeMap<(Option<Role>, Phase), usize> = BTreeMap::new();
     let mut ages: BTreeMap<Phase, u64> = BTreeMap::new();
@@ -119,11 +121,11 @@ fn nodes(state: &State, now_ms: u64) {
     }
 }
 
-/// Machines that are away, and those that are there and in trouble. One that was told to reboot is
-/// neither, for as long as that may take.
+/// Records disconnected machines and connected but unhealthy machines. A machine within its
+/// expected reboot time counts as neither.
 fn health(state: &State, now_ms: u64) {
     let (mut away_since_ms, mut troubles) = (Vec::new(), Vec::new());
-    // How many of each pool are away, and how many it has.
+    // Disconnected and total machines per pool.
     let mut pools: BTreeMap<_, (usize, usize)> = BTreeMap::new();
     for (node, place) in state.nodes.values().filter_map(|node| Some((node, node.placement()?))) {
         let pool = pools.entry((&place.cluster, &place.pool)).or_default();
@@ -194,8 +196,8 @@ fn tokens(state: &State) {
     }
 }
 
-/// Names are kubeadm's file names (`ca.crt`, …), of which there are few; over all clusters, the
-/// first to run out counts.
+/// Records the earliest expiry across all clusters for each certificate name. Names are kubeadm's
+/// file names (`ca.crt`, …), a small set.
 fn certificates(state: &State) {
     let mut first: BTreeMap<&str, u64> = BTreeMap::new();
     for certificate in state.clusters.values().flat_map(|cluster| &cluster.certificates) {
@@ -207,7 +209,8 @@ fn certificates(state: &State) {
     }
 }
 
-/// Also those that Muster can't renew: they stop a cluster just the same.
+/// Records the expiry of control plane certificates, including those that Muster cannot renew,
+/// since their expiry also breaks a cluster.
 fn control_plane_certificates(state: &State, now_ms: u64) {
     const KINDS: [CertificateKind; 2] = [CertificateKind::Renewable, CertificateKind::External];
     let planes = || state.clusters.keys().flat_map(|id| state.control_planes(id));
@@ -221,7 +224,8 @@ fn control_plane_certificates(state: &State, now_ms: u64) {
     gauge!(names::CONTROL_PLANES_DUE).set(count_figure(planes().filter(is_due).count()));
 }
 
-/// Reasons are words of the state's own code, a closed set.
+/// Counts the events after sequence number `seen`. Reasons are a closed set, so they are safe as
+/// labels.
 fn events(state: &State, seen: u64) {
     for event in state.events.iter().rev().take_while(|event| event.sequence > seen) {
         let kind = if event.warning { "Warning" } else { "Normal" };
@@ -246,8 +250,8 @@ fn joins(state: &State, before: &BTreeMap<NodeId, Phase>) {
     }
 }
 
-/// Whether the node is Ready for the first time since its approval. Recovering from NotReady is not
-/// a new join.
+/// Returns whether the node is Ready for the first time since its approval. Recovering from
+/// NotReady is not a new join.
 fn is_first(node: &Node) -> bool {
     let since = node.timeline.iter().rposition(|entry| entry.phase == Phase::Approved).unwrap_or_default();
     node.timeline[since..].iter().filter(|entry| entry.phase == Phase::Ready).count() == 1

@@ -1,4 +1,5 @@
-//! `grpc_server_*` for every call of a tonic server, with the names that existing dashboards know.
+//! Records `grpc_server_*` metrics for every call to a tonic server, using the names that existing
+//! dashboards expect.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -20,22 +21,22 @@ use tracing::{Instrument as _, Span};
 use super::metrics::{GRPC_HANDLED, GRPC_HANDLING, GRPC_STARTED};
 use super::traces;
 
-/// What a call to a method that does not exist is counted as: its name comes from outside and must
-/// not become a label.
+/// Label value for calls to unknown methods. The requested name is client-controlled and must not
+/// become a label.
 const UNKNOWN: &str = "unknown";
-/// Status codes that gRPC has, from 0 on.
+/// Number of gRPC status codes, which are numbered from 0.
 const CODES: usize = 17;
 
-/// Counts and times every call of the services below it.
+/// A tower layer that counts and times every call to the wrapped services.
 #[derive(Clone, Debug)]
 pub struct GrpcMetrics {
     methods: Arc<Methods>,
 }
 
-/// The series of every method, so that a call looks up no labels.
+/// Cached metric series for every method, so that a call needs no label lookup.
 #[derive(Debug, Default)]
 struct Methods {
-    /// By `/package.Service/Method`, for every RPC that exists.
+    /// All defined RPCs, keyed by `/package.Service/Method`.
     known: BTreeMap<String, Arc<Method>>,
     unknown: Arc<Method>,
 }
@@ -47,12 +48,12 @@ struct Method {
     name: String,
     started: OnceLock<Counter>,
     handling: OnceLock<Histogram>,
-    /// By the number of the code.
+    /// Counters indexed by gRPC status code.
     handled: [OnceLock<Counter>; CODES],
 }
 
 impl GrpcMetrics {
-    /// For the services of Muster's own contracts.
+    /// Creates the layer for the services in Muster's protobuf definitions.
     pub fn of_contracts() -> Self {
         let files = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET)
             .expect("the build wrote these descriptors with the same library");
@@ -137,7 +138,7 @@ where
                     return Err(error);
                 }
             };
-            // An answer without a body carries its status in the header.
+            // A response without a body carries its status in the header.
             if let Some(code) = code_in(response.headers()) {
                 call.end(code);
             }
@@ -146,13 +147,13 @@ where
     }
 }
 
-/// A call from its first byte to its end; one that is dropped before its end was cancelled.
+/// An in-flight call. Dropping it before it ends records it as cancelled.
 #[derive(Debug)]
 struct Call {
     method: Arc<Method>,
     began: Instant,
     ended: bool,
-    /// Ends with it.
+    /// Tracing span that ends with the call.
     span: Span,
 }
 
@@ -216,7 +217,7 @@ fn code_in(headers: &HeaderMap) -> Option<Code> {
     headers.get("grpc-status").map(|status| Code::from_bytes(status.as_bytes()))
 }
 
-/// The spelling of Go's `codes.Code`, which is what dashboards ask for.
+/// Formats a status code like Go's `codes.Code`, as dashboards expect.
 fn word(code: Code) -> String {
     match code {
         Code::Ok => "OK".to_owned(),

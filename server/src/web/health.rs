@@ -14,12 +14,12 @@ pub const SILENCE_MAX: Duration = Duration::from_secs(15);
 pub struct Check {
     /// A short word, such as `seal` or `leader`.
     pub name: &'static str,
-    /// `Err` holds why the check failed.
+    /// The outcome; `Err` contains the failure reason.
     pub result: Result<(), String>,
 }
 
 impl Check {
-    /// A check that failed if there is a reason.
+    /// Creates a check that passes if `failure` is `None`.
     pub fn new(name: &'static str, failure: Option<String>) -> Self {
         Self { name, result: failure.map_or(Ok(()), Err) }
     }
@@ -40,29 +40,29 @@ struct Report {
     checks: Vec<Check>,
 }
 
-/// The sending side, held by the main loop.
+/// The handle through which the main loop publishes health checks.
 #[derive(Debug)]
 pub struct HealthReporter(watch::Sender<Report>);
 
-/// The reading side. Cheap to clone.
+/// A read handle for the server's health checks. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Health(watch::Receiver<Report>);
 
 impl Health {
-    /// A server that has just started: alive, not ready.
+    /// Creates the reporter and reader for a starting server, which is alive but not ready.
     pub fn starting() -> (HealthReporter, Self) {
         let checks = vec![Check::new("start", Some("still starting".to_owned()))];
         let (sender, receiver) = watch::channel(Report { at: Instant::now(), checks });
         (HealthReporter(sender), Self(receiver))
     }
 
-    /// Whether the main loop is running. This is not readiness: a sealed server is alive, and a
-    /// restart would not unseal it.
+    /// Returns the liveness check: whether the main loop is running. A sealed server is alive,
+    /// because a restart would not unseal it.
     pub fn liveness(&self) -> Vec<Check> {
         vec![Check::new("main-loop", self.silence(Instant::now()))]
     }
 
-    /// Everything that must be well before this server is sent work, the main loop included.
+    /// Returns all checks that must pass before this server receives traffic, including liveness.
     pub fn readiness(&self) -> Vec<Check> {
         let mut checks = self.liveness();
         checks.extend(self.0.borrow().checks.iter().cloned());
@@ -104,14 +104,14 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_starts_is_alive_and_not_ready() {
+    fn starting_server_is_alive_but_not_ready() {
         let (_reporter, health) = Health::starting();
         assert_eq!(failed(&health.liveness()), [""; 0]);
         assert_eq!(failed(&health.readiness()), ["start"]);
     }
 
     #[test]
-    fn readiness_is_what_was_last_reported() {
+    fn readiness_follows_latest_report() {
         let (reporter, health) = Health::starting();
         reporter.report(vec![Check::new("seal", None), Check::new("leader", Some("none known".to_owned()))]);
         assert_eq!(failed(&health.readiness()), ["leader"]);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_main_loop_that_is_silent_for_too_long_hangs() {
+    fn silent_main_loop_fails_liveness() {
         let (_reporter, health) = Health::starting();
         let told = health.0.borrow().at;
         assert_eq!(health.silence(told + SILENCE_MAX), None);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn every_report_is_a_sign_of_life() {
+    fn report_refreshes_heartbeat() {
         let (reporter, health) = Health::starting();
         let told = health.0.borrow().at;
         reporter.report(Vec::new());
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_main_loop_that_ended_is_not_alive() {
+    async fn exited_main_loop_fails_liveness() {
         let (reporter, mut health) = Health::starting();
         drop(reporter);
         assert_eq!(failed(&health.liveness()), ["main-loop"]);

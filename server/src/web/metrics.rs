@@ -1,11 +1,10 @@
-//! Every metric of the server: its name, what it means, and the one function that records it.
+//! Names, descriptions and recording functions of all server metrics.
 //!
-//! Labels come from small closed sets only (types, not text), and from the names of clusters: no
-//! machine, token or address ever becomes a label. Histogram buckets are fixed here, so that every
-//! server of a fleet can be summed with the others.
+//! Label values come only from small closed sets (enums, not free text) and cluster names; a
+//! machine, token or address never becomes a label. Histogram buckets are fixed here, so that all
+//! servers of a fleet can be aggregated.
 //!
-//! Absent on purpose: names for what is not measured. A series that never moves looks like good
-//! news.
+//! Do not declare metrics that are never recorded: a constant series looks healthy.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -19,118 +18,120 @@ mod peers;
 
 pub use peers::{PeerCall, PeerFailure, PeerFigures};
 
-/// Version and revision of this program, always 1.
+/// Gauge labelled with the version and revision of this binary; always 1.
 pub const BUILD_INFO: &str = "muster_build_info";
-/// 1 while the data keys are not at hand.
+/// Gauge that is 1 while the server is sealed (its data keys are unavailable).
 pub const SEALED: &str = "muster_sealed";
-/// 1 while a leader is known.
+/// Gauge that is 1 while a Raft leader is known.
 pub const RAFT_HAS_LEADER: &str = "muster_raft_has_leader";
-/// 1 while a majority of the voters has answered within the last seconds.
+/// Gauge that is 1 while a quorum of voters has responded in the last few seconds.
 pub const RAFT_HAS_MAJORITY: &str = "muster_raft_has_majority";
-/// 1 while this server leads.
+/// Gauge that is 1 while this server is the Raft leader.
 pub const RAFT_IS_LEADER: &str = "muster_raft_is_leader";
-/// 1 while this server does not vote.
+/// Gauge that is 1 while this server is a non-voting learner.
 pub const RAFT_IS_LEARNER: &str = "muster_raft_is_learner";
-/// The Raft term.
+/// The current Raft term.
 pub const RAFT_TERM: &str = "muster_raft_term";
-/// Index of the last entry in the log.
+/// Index of the last entry in the Raft log.
 pub const RAFT_LAST_LOG_INDEX: &str = "muster_raft_last_log_index";
-/// Index of the last entry in the state.
+/// Index of the last entry applied to the state machine.
 pub const RAFT_APPLIED_INDEX: &str = "muster_raft_applied_index";
-/// Index of the last entry in the newest snapshot.
+/// Index of the last entry in the latest Raft snapshot.
 pub const RAFT_SNAPSHOT_INDEX: &str = "muster_raft_snapshot_index";
-/// How often another leader was seen.
+/// Number of leader changes seen by this server.
 pub const RAFT_LEADER_CHANGES: &str = "muster_raft_leader_changes_total";
-/// Age of the last answer of a majority; leaders only.
+/// Time since a quorum last acknowledged the leader. Only set on the leader.
 pub const RAFT_QUORUM_ACK_AGE: &str = "muster_raft_quorum_ack_age_seconds";
-/// Entries that a peer is behind; leaders only.
+/// Number of log entries by which a peer lags. Only set on the leader.
 pub const RAFT_PEER_LAG: &str = "muster_raft_peer_lag_entries";
-/// Commands by what became of them.
+/// Number of Raft proposals, by result.
 pub const RAFT_PROPOSALS: &str = "muster_raft_proposals_total";
-/// From proposing a command to its reply.
+/// Latency from proposing a command to receiving its reply.
 pub const RAFT_PROPOSAL_DURATION: &str = "muster_raft_proposal_duration_seconds";
-/// Fsyncs of the log.
+/// Number of fsyncs of the Raft log.
 pub const STORAGE_SYNCS: &str = "muster_storage_syncs_total";
 /// Duration of one durable write of the log, until the end of its fsync. Recorded by the storage
 /// crate itself, which cannot depend on this module.
 pub const STORAGE_FLUSH_DURATION: &str = "muster_storage_flush_duration_seconds";
-/// Bytes of entries in the log.
+/// Total size of the Raft log entries in bytes.
 pub const STORAGE_SIZE: &str = "muster_storage_size_bytes";
-/// Agents whose stream this server holds.
+/// Number of agents connected to this server.
 pub const AGENTS_CONNECTED: &str = "muster_agents_connected";
-/// Machines by role and phase.
+/// Number of machines by role and phase.
 pub const NODES: &str = "muster_nodes";
-/// The longest time that a machine has been in that phase by now.
+/// Longest time that any machine has spent in its current phase, by phase.
 pub const NODE_PHASE_AGE: &str = "muster_node_phase_age_seconds";
-/// Machines whose agent is away.
+/// Number of machines whose agent is disconnected.
 pub const NODES_AWAY: &str = "muster_nodes_away";
-/// Since when the machine that left first is away; 0 while none is.
+/// Disconnect time of the longest-disconnected machine; 0 if all are connected.
 pub const NODE_AWAY_SINCE: &str = "muster_node_away_since_timestamp_seconds";
-/// The largest share of any pool that is away, from 0 to 1.
+/// Highest fraction of disconnected machines in any pool, from 0 to 1.
 pub const POOL_AWAY_RATIO: &str = "muster_pool_away_ratio";
-/// Machines whose agent is there, by what is wrong with them.
+/// Number of connected but unhealthy machines, by problem.
 pub const NODES_IN_TROUBLE: &str = "muster_nodes_in_trouble";
-/// Clusters whose Kubernetes is being upgraded.
+/// Number of clusters with a Kubernetes upgrade in progress.
 pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
-/// Machines that Muster has cordoned.
+/// Number of machines cordoned by Muster.
 pub const NODES_CORDONED: &str = "muster_nodes_cordoned";
-/// Clusters whose maintenance does not go on without a person.
+/// Number of clusters whose maintenance has stopped and needs manual intervention.
 pub const MAINTENANCE_STOPPED: &str = "muster_maintenance_stopped";
-/// The last progress of the cluster whose maintenance has waited longest.
+/// Time of the last progress in the cluster whose maintenance has waited longest.
 pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_seconds";
 /// 1 for the current status of each condition of each cluster, and 0 for the other statuses.
 pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
-/// Clusters whose newest snapshot of etcd is on too few servers.
+/// Number of clusters whose latest etcd snapshot is stored on too few servers.
 pub const SNAPSHOTS_LACKING_COPIES: &str = "muster_etcd_snapshots_lacking_copies";
-/// Joins that ended, by how.
+/// Number of finished node joins, by role and result.
 pub const JOINS: &str = "muster_joins_total";
-/// From admission to Ready.
+/// Time from a node's approval until it is Ready.
 pub const JOIN_DURATION: &str = "muster_join_duration_seconds";
 /// Time spent in each phase by nodes that became Ready.
 pub const JOIN_PHASE_DURATION: &str = "muster_join_phase_duration_seconds";
-/// Permits held.
+/// Number of permits currently held, by kind.
 pub const PERMITS_IN_USE: &str = "muster_join_permits_in_use";
-/// Nodes that wait for a permit.
+/// Number of nodes waiting for a permit.
 pub const PERMITS_WAITING: &str = "muster_join_permits_waiting";
-/// Bootstrap tokens by state.
+/// Number of bootstrap tokens by state.
 pub const BOOTSTRAP_TOKENS: &str = "muster_bootstrap_tokens";
-/// When the next live token of any kind runs out; absent without one.
+/// Earliest expiry time of any valid token; absent if there is none.
 pub const TOKEN_NEXT_EXPIRY: &str = "muster_token_next_expiry_timestamp_seconds";
-/// When the first certificate of that name in any cluster runs out.
+/// Earliest expiry time of each named certificate across all clusters.
 pub const CERTIFICATE_EXPIRY: &str = "muster_certificate_expiry_timestamp_seconds";
-/// When the first certificate on any control plane runs out, authorities aside; 0 if none is known.
+/// Earliest expiry time of any control plane certificate, excluding CAs; 0 if none is known.
 pub const CONTROL_PLANE_CERTIFICATE_EXPIRY: &str = "muster_control_plane_certificate_expiry_timestamp_seconds";
-/// Control planes whose certificates should be renewed now.
+/// Number of control planes whose certificates are due for renewal.
 pub const CONTROL_PLANES_DUE: &str = "muster_control_planes_due_for_renewal";
-/// Refused identities, by why.
+/// Number of authentication failures, by reason.
 pub const AUTHENTICATION_FAILURES: &str = "muster_authentication_failures_total";
-/// Events by type and reason.
+/// Number of events by type and reason.
 pub const EVENTS: &str = "muster_events_total";
-/// From a message to another server to its answer.
+/// Round-trip time of requests to other servers.
 pub const PEER_ROUND_TRIP: &str = "muster_peer_round_trip_seconds";
-/// Messages to other servers that got no answer, by why.
+/// Number of failed requests to other servers, by reason.
 pub const PEER_FAILURES: &str = "muster_peer_failures_total";
-/// Bytes of messages to other servers, and of their answers.
+/// Bytes sent in requests to other servers and received in their responses.
 pub const PEER_BYTES: &str = "muster_peer_bytes_total";
-/// Calls begun.
+/// Number of gRPC calls started.
 pub const GRPC_STARTED: &str = "grpc_server_started_total";
-/// Calls ended, by code.
+/// Number of gRPC calls completed, by status code.
 pub const GRPC_HANDLED: &str = "grpc_server_handled_total";
-/// From the request to the last byte of the answer.
+/// Duration of gRPC calls, from the request to the last byte of the response.
 pub const GRPC_HANDLING: &str = "grpc_server_handling_seconds";
 
-/// One round of a durable write takes from 0.1 ms (a fast disk) to seconds (a dying one).
+/// Histogram buckets in seconds for durable writes, which take from 0.1 ms (a fast disk) to seconds
+/// (a failing one).
 const WRITE_BUCKETS: [f64; 12] = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0];
-/// Joins take from seconds (rehearsed) to the hour of a slow image registry.
+/// Histogram buckets in seconds for joins, which take from seconds (simulated) to an hour (a slow
+/// image registry).
 const JOIN_BUCKETS: [f64; 12] = [1.0, 5.0, 15.0, 30.0, 60.0, 120.0, 180.0, 300.0, 600.0, 1200.0, 1800.0, 3600.0];
-/// The buckets that everybody's gRPC dashboards expect.
+/// The conventional histogram buckets for gRPC dashboards, in seconds.
 const CALL_BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// The recorder of this process, installed at the first call; later calls give the same. Servers
-/// that share a process, as in the demo, share their figures.
+/// Returns the process-wide Prometheus recorder, installing it on the first call. Servers in the
+/// same process share their metrics.
 ///
 /// # Errors
-/// If a recorder of another kind was installed before.
+/// Fails if a different recorder is already installed.
 pub fn recorder() -> Result<PrometheusHandle, BuildError> {
     static INSTALLED: OnceLock<PrometheusHandle> = OnceLock::new();
     static INSTALLING: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
@@ -222,7 +223,7 @@ fn describe() {
 }
 
 fn build_info() {
-    // Set by whoever builds a release; a build from a work tree does not know what it was made of.
+    // Set by release builds; development builds have no revision.
     let revision = option_env!("MUSTER_REVISION").unwrap_or("unknown");
     gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION"), "revision" => revision).set(1.0);
 }
@@ -242,45 +243,45 @@ fn start_counters() {
     }
 }
 
-/// Whether a majority of the voters has answered lately.
+/// Records whether a quorum of voters has responded recently.
 pub fn has_majority(has: bool) {
     gauge!(RAFT_HAS_MAJORITY).set(truth(has));
 }
 
-/// Whether the data keys are missing.
+/// Records whether the server is sealed (its data keys are unavailable).
 pub fn sealed(sealed: bool) {
     gauge!(SEALED).set(truth(sealed));
 }
 
-/// The status of this server's consensus, for metrics. Indices are 0 where there is no entry yet.
+/// This server's Raft status, for metrics. An index is 0 if there is no such entry yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Raft {
     /// The leader's id, if one is known.
     pub leader: Option<u64>,
     /// This server's id.
     pub id: u64,
-    /// It does not vote.
+    /// Whether this server is a non-voting learner.
     pub learner: bool,
-    /// Its term.
+    /// The current Raft term.
     pub term: u64,
-    /// Last entry in its log.
+    /// Index of the last entry in the Raft log.
     pub last_log_index: u64,
-    /// Last entry in its state.
+    /// Index of the last entry applied to the state machine.
     pub applied_index: u64,
-    /// Last entry in its newest snapshot.
+    /// Index of the last entry in the latest Raft snapshot.
     pub snapshot_index: u64,
-    /// Age of the last answer of a majority; `None` unless it leads.
+    /// Time since a quorum last acknowledged this server; `None` unless it is the leader.
     pub quorum_ack_age: Option<Duration>,
-    /// Entries that each peer is behind; empty unless it leads. A fleet has a handful of servers.
+    /// Each peer's ID and lag in log entries; empty unless this server is the leader. A fleet has
+    /// few servers, so IDs are safe as labels.
     pub peer_lag_entries: Vec<(u64, u64)>,
-    /// Fsyncs of its log so far.
+    /// Total number of fsyncs of the Raft log.
     pub log_syncs: u64,
-    /// Bytes of entries in its log.
+    /// Total size of the Raft log entries in bytes.
     pub log_bytes: u64,
 }
 
-/// Records the status of consensus. `before` is the previous one, used to detect a change of
-/// leader.
+/// Records the Raft status. `before` is the previous status, used to detect a leader change.
 pub fn raft(before: &Raft, now: &Raft) {
     gauge!(RAFT_HAS_LEADER).set(truth(now.leader.is_some()));
     gauge!(RAFT_IS_LEADER).set(truth(now.leader == Some(now.id)));
@@ -302,53 +303,53 @@ pub fn raft(before: &Raft, now: &Raft) {
     gauge!(STORAGE_SIZE).set(figure(now.log_bytes));
 }
 
-/// What became of a command.
+/// The result of a Raft proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum Proposal {
-    /// Committed and done.
+    /// Committed and applied successfully.
     Done,
-    /// Committed and refused by the state.
+    /// Committed, but rejected by the state machine.
     Refused,
-    /// Not committed, or not known to be.
+    /// Not committed, or the outcome is unknown.
     Failed,
 }
 
-/// Records a command and how long its reply took.
+/// Records a proposal's result and latency.
 pub fn proposal(result: Proposal, took: Duration) {
     counter!(RAFT_PROPOSALS, "result" => <&str>::from(result)).increment(1);
     histogram!(RAFT_PROPOSAL_DURATION).record(took.as_secs_f64());
 }
 
-/// How many agents of a role (`None`: not admitted anywhere) this server holds the stream of.
+/// Records the number of agents with `role` that are connected to this server. `None` stands for
+/// agents not admitted to any cluster.
 pub fn agents_connected(role: Option<Role>, count: usize) {
     gauge!(AGENTS_CONNECTED, "role" => role_word(role)).set(count_figure(count));
 }
 
-/// Why an identity was refused.
+/// The reason why a client failed to authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum AuthenticationFailure {
-    /// The TLS handshake failed; a certificate of another role than the listener serves is one
-    /// reason.
+    /// The TLS handshake failed, for example because the certificate's role does not match the
+    /// listener.
     Handshake,
-    /// A certificate that the state does not know any more, or of a node that was not let in.
+    /// The certificate is no longer in the state store, or belongs to an unapproved node.
     Unknown,
     /// The node is locked.
     Locked,
-    /// An enrolment token, or one for a discovery file, that is wrong, spent, expired or revoked.
+    /// An enrolment or discovery token is invalid, spent, expired or revoked.
     Token,
-    /// A proof of possession that does not verify.
+    /// A proof of possession failed verification.
     Proof,
 }
 
-/// Records when the web certificate of that section of the settings runs out, milliseconds
-/// since 1970.
+/// Records the expiry time (Unix milliseconds) of the web certificate configured in `section`.
 pub fn web_certificate_ends(section: &'static str, not_after_ms: u64) {
     gauge!(CERTIFICATE_EXPIRY, "name" => section).set(figure(not_after_ms / 1000));
 }
 
-/// Records a refused identity.
+/// Records an authentication failure.
 pub fn authentication_failed(reason: AuthenticationFailure) {
     counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(1);
 }
@@ -361,7 +362,7 @@ fn truth(is: bool) -> f64 {
     f64::from(u8::from(is))
 }
 
-/// Exact up to 2^53, which no index or size of ours will see.
+/// Converts an integer to a gauge value. Exact up to 2^53, far above any index or size here.
 #[expect(clippy::cast_precision_loss, reason = "gauges are floats; see above")]
 pub(super) fn figure(value: u64) -> f64 {
     value as f64

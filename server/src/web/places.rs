@@ -44,8 +44,8 @@ impl<T: Default> ConnectionSlots<T> {
 }
 
 impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
-    /// Room for `all` connections, and for `per_network` of them from one IPv4 address or one /64
-    /// of IPv6.
+    /// Creates a limit of `all` connections in total and `per_network` per IPv4 address or IPv6
+    /// /64.
     #[must_use]
     pub fn new(all: usize, per_network: usize) -> Self {
         Self {
@@ -79,7 +79,7 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
 }
 
 impl<T, K: Ord> ConnectionSlot<T, K> {
-    /// The value that all slots of this network share.
+    /// Returns the value shared by all slots of this network.
     pub fn shared(&self) -> &T {
         &self.shared
     }
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_bounded_by_network_and_in_all_and_given_back() {
+    fn slots_are_limited_per_network_and_in_total() {
         let places = ConnectionSlots::<()>::new(3, 2);
         let (a, b) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([127, 0, 0, 2]));
         let first = places.take(a);
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn the_addresses_of_one_ipv6_network_are_one() {
+    fn ipv6_addresses_in_one_prefix_share_limit() {
         let places = ConnectionSlots::<()>::new(10, 1);
         let _first = places.take("2001:db8::1".parse().unwrap()).unwrap();
         assert!(places.take("2001:db8::ffff:2".parse().unwrap()).is_none());
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_that_take_all_they_can_leave_the_reserve_to_others() {
+    fn busy_networks_cannot_take_reserved_slots() {
         let places = ConnectionSlots::<()>::new(100, 50).with_reserve(40);
         let all_of = |last| std::iter::from_fn(|| places.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
         assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, FEW, FEW]);

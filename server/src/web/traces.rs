@@ -1,7 +1,7 @@
-//! Traces for an OpenTelemetry collector: one span for each call, and one below it for each command
-//! that the call carries out.
+//! OpenTelemetry traces: one span per gRPC call, with a child span for each command that the call
+//! proposes.
 //!
-//! Spans name methods, commands and their results, but never a machine, an operator or a value.
+//! Spans contain method names, command names and results, but never a machine, a user or a value.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -22,11 +22,11 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::Layer;
 use tracing_subscriber::registry::LookupSpan;
 
-/// The target of spans that go to the collector and into no log.
+/// Tracing target of spans that are exported to the collector and never logged.
 pub const TARGET: &str = "muster_trace";
 /// How long a stopping server waits for the last spans to be exported.
 const LAST_WITHIN: Duration = Duration::from_secs(2);
-/// How long one export may take: the default of OpenTelemetry.
+/// Timeout of one export; the OpenTelemetry default.
 const EXPORT_WITHIN: Duration = Duration::from_secs(10);
 
 /// Exports spans. Dropping it flushes the remaining ones.
@@ -34,18 +34,18 @@ const EXPORT_WITHIN: Duration = Duration::from_secs(10);
 pub struct Traces(SdkTracerProvider);
 
 impl Traces {
-    /// Sends to `endpoint`, `http://HOST:PORT`, once there is something to send. Needs a tokio
-    /// runtime.
+    /// Creates an exporter that connects lazily to `endpoint` (`http://HOST:PORT`). Requires a
+    /// Tokio runtime.
     ///
     /// # Errors
-    /// If that is no address.
+    /// Fails if `endpoint` is not a valid `http` URL.
     pub fn to(endpoint: &str) -> Result<Self, ExporterBuildError> {
         let exporter = Collector::at(endpoint)?;
         let resource = Resource::builder().with_service_name("muster").build();
         Ok(Self(SdkTracerProvider::builder().with_batch_exporter(exporter).with_resource(resource).build()))
     }
 
-    /// The tracing layer that passes spans of [`TARGET`] to the exporter.
+    /// Returns the tracing layer that passes spans of [`TARGET`] to the exporter.
     pub fn layer<S: Subscriber + for<'a> LookupSpan<'a>>(&self) -> impl Layer<S> + use<S> {
         let layer = tracing_opentelemetry::layer().with_tracer(self.0.tracer("muster"));
         layer.with_filter(Targets::new().with_target(TARGET, LevelFilter::INFO))
@@ -120,8 +120,8 @@ impl Extractor for Headers<'_> {
     }
 }
 
-/// A span for one call of a method, below that of its caller if the caller sent one (W3C Trace
-/// Context).
+/// Creates the span for a gRPC call, as a child of the caller's span if the headers carry a W3C
+/// Trace Context.
 pub fn call(service: &str, method: &str, headers: &HeaderMap) -> Span {
     let span = tracing::info_span!(
         target: TARGET,
@@ -140,7 +140,7 @@ pub fn call(service: &str, method: &str, headers: &HeaderMap) -> Span {
     span
 }
 
-/// A span for one command, from proposing it to its reply.
+/// Creates the span for a command, covering the time from proposal to reply.
 pub fn command(name: &str) -> Span {
     tracing::info_span!(target: TARGET, "command", otel.name = name, result = tracing::field::Empty)
 }

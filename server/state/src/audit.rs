@@ -1,13 +1,13 @@
-//! Which commands go into the audit log: all that grant or revoke rights, and all that hand out a
-//! secret. Commands that machines can repeat without limit are left out, so that nobody can flood
-//! the log.
+//! Selects the commands that are written to the audit log: those that grant or revoke rights, and
+//! those that release a secret. Commands that machines can repeat without limit are excluded, so
+//! the log cannot be flooded.
 
 use crate::{
     ClusterId, Command, Digest, NodeId, Reply, Request, State, TokenId, limits,
     record::{AuditRecord, Node},
 };
 
-/// What is about to be done, and by whom.
+/// An auditable action and the caller that performs it.
 pub(crate) struct Action {
     by: String,
     name: &'static str,
@@ -19,13 +19,13 @@ impl Action {
         Self { by: by.into(), name, what }
     }
 
-    /// A machine is let in by a token.
+    /// Describes the enrolment of a machine with a token.
     pub(crate) fn enrolment(from: &str, key: &Digest, token: &TokenId) -> Self {
         Self::new(format!("a machine at {from} with key {key}"), "Enrol", format!("enrolment token {token}"))
     }
 
-    /// Describes a command for the audit log. Call it before the command is applied, while the
-    /// things that it names still exist. `None` for a command that is not audited.
+    /// Describes a command for the audit log, or returns `None` if the command is not audited. Call
+    /// this before applying the command, while the records that it names still exist.
     #[expect(clippy::too_many_lines, reason = "one match arm per command")]
     pub(crate) fn of(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
@@ -52,7 +52,7 @@ impl Action {
             }
             Command::RevokeToken(it) => format!("token {}", it.id),
             Command::RenewEnrolmentToken(it) => format!("enrolment token {}", it.id),
-            // A return by a lasting key makes its own record, and uses no token.
+            // Re-enrolment with a device key writes its own audit record and uses no token.
             Command::Enrol(it) if it.worker(state).is_some() => return None,
             Command::Enrol(it) => return Some(Self::enrolment(&it.from, &it.key, &it.token.as_ref()?.0)),
             Command::ApproveNode(it) => format!("{} with key {}", node(&it.node), it.key),

@@ -1,4 +1,5 @@
-//! Opaque bytes as they are stored: base64 in the log and in snapshots, never readable in `Debug`.
+//! Byte types for stored data. Opaque bytes are base64 in the log and in snapshots, and are
+//! redacted in `Debug` output.
 
 use std::fmt;
 
@@ -40,7 +41,7 @@ impl<'de> Deserialize<'de> for Bytes {
     }
 }
 
-/// A SHA-256, in hex where it is stored or shown.
+/// A SHA-256 digest, stored and displayed as hex.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(pub [u8; 32]);
 
@@ -73,15 +74,16 @@ impl<'de> Deserialize<'de> for Digest {
     }
 }
 
-/// A secret as the log and the state hold it: ciphertext under the data key of an epoch. Decryption
-/// needs the associated data (fleet, cluster, kind, object, revision, epoch, format), so a
-/// ciphertext can't be moved to another place.
+/// An encrypted secret as stored in the log and the state, under the data key of one epoch.
+/// Decryption needs the associated data (fleet, cluster, kind, object, revision, epoch, format), so
+/// the ciphertext cannot be reused in another record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sealed {
-    /// Data key epoch under which it was sealed.
+    /// The epoch of the data key that encrypted the secret.
     pub epoch: u32,
-    /// Form of `bytes`: 1 is a 12-byte nonce, then AES-256-GCM-SIV ciphertext and tag.
+    /// The format of `bytes`. Format 1 is a 12-byte nonce, followed by the AES-256-GCM-SIV
+    /// ciphertext and tag.
     pub format: u8,
     /// The ciphertext.
     pub bytes: Bytes,

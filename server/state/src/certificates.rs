@@ -1,5 +1,5 @@
-//! When the certificates of a control plane are renewed. docs/certificates.md has the rules. The
-//! caller passes the time, because the state's time advances only with commands.
+//! Decides when the certificates of a control plane are renewed (see docs/certificates.md). Callers
+//! pass the current time, because the state's time advances only when commands are applied.
 
 use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
 
@@ -8,23 +8,25 @@ use crate::{
     record::{Job, JobKind, JobState, Node, Renewal},
 };
 
-/// The pause after the first failed renewal, in milliseconds. It doubles with each failure.
+/// The backoff after the first failed renewal, in milliseconds. It doubles with each failure.
 const PAUSE_MS: u64 = 10 * 1000;
-/// The longest pause, in milliseconds. Each try may restart programs, and adds events.
+/// The maximum backoff, in milliseconds. Each attempt may restart control plane components and adds
+/// events.
 const PAUSE_MAX_MS: u64 = 3600 * 1000;
 
 impl Node {
-    /// Its certificates of one kind, as its agent has reported them last.
+    /// Returns the node's certificates of the given kind, as last reported by its agent.
     pub fn certificates(&self, kind: CertificateKind) -> impl Iterator<Item = &CertificateEnd> {
         self.preflight.iter().flat_map(move |report| report.certificates_of(kind))
     }
 
-    /// Of its certificates of one kind, the one that ends first.
+    /// Returns the node's certificate of the given kind that expires first.
     pub fn first_to_end(&self, kind: CertificateKind) -> Option<&CertificateEnd> {
         self.certificates(kind).min_by_key(|certificate| certificate.ends_ms)
     }
 
-    /// When the first of its certificates of one kind is due, in milliseconds since 1970.
+    /// Returns when the first certificate of the given kind is due for renewal, in Unix
+    /// milliseconds.
     pub fn certificates_due_ms(&self, kind: CertificateKind) -> Option<u64> {
         self.certificates(kind).map(CertificateEnd::due_ms).min()
     }
@@ -35,19 +37,22 @@ impl Node {
 }
 
 impl State {
-    /// The renewal that was asked for or begun for this node, and has not succeeded yet.
+    /// Returns the node's certificate renewal, if one was requested or started and has not
+    /// succeeded yet.
     pub fn renewal(&self, node: &Node) -> Option<&Renewal> {
         self.clusters.get(&node.placement()?.cluster)?.renewals.get(&node.id)
     }
 
-    /// Whether this control plane's certificates are to be renewed.
+    /// Checks whether a control plane's certificates need to be renewed.
     pub fn needs_renewal(&self, node: &Node, now_ms: u64) -> bool {
         node.has_joined() && (self.renewal(node).is_some() || node.has_due_certificates(self.wall_ms(now_ms)))
     }
 
-    /// Checks whether a pause of its cluster holds back this control plane's renewal. A renewal
-    /// that a user has requested is exempt. So is one of expired certificates, unless the clock
-    /// that they are judged by may be ahead: that control plane is down already.
+    /// Checks whether a cluster pause blocks a control plane's certificate renewal.
+    ///
+    /// A renewal that a user requested is exempt. So is the renewal of expired certificates,
+    /// because that control plane is already down, unless the clock that determined the expiry may
+    /// be ahead.
     pub fn is_renewal_paused(&self, node: &Node, now_ms: u64) -> bool {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let is_down = self.has_expired(node, now_ms) && !cluster.is_paused_for(PauseReason::ClockMismatch);
@@ -59,8 +64,10 @@ impl State {
         node.first_to_end(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= self.wall_ms(now_ms))
     }
 
-    /// What keeps this control plane from a renewal now. One whose certificates have run out does
-    /// not wait for others that are down: it is down itself, and they may be waiting for it.
+    /// Returns what currently blocks a control plane's certificate renewal, if anything.
+    ///
+    /// A control plane with expired certificates does not wait for others that are down: it is down
+    /// itself, and they may be waiting for it.
     pub fn renewal_hindrance(&self, node: &Node, now_ms: u64) -> Option<Hindrance> {
         let has_run_out = self.has_expired(node, now_ms);
         let is_urgent = has_run_out || self.renewal(node).is_some_and(|renewal| now_ms < renewal.forced_until_ms);
@@ -72,15 +79,16 @@ impl State {
         })
     }
 
-    /// The record of this node's renewal, which is made if there is none. Records of nodes that
-    /// are gone are dropped.
+    /// Returns the node's renewal record, creating it if necessary. Also drops the records of
+    /// removed nodes.
     pub(crate) fn renewal_mut(&mut self, id: &NodeId) -> Option<&mut Renewal> {
         let cluster = self.clusters.get_mut(&self.nodes.get(id)?.placement()?.cluster)?;
         cluster.renewals.retain(|id, _| self.nodes.contains_key(id));
         Some(cluster.renewals.entry(id.clone()).or_default())
     }
 
-    /// Notes the end of a renewal. The agent has sent its new report before.
+    /// Records the result of a renewal job. The agent has already sent its updated preflight
+    /// report.
     pub(crate) fn note_renewal(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get(&job.node) else { return };

@@ -1,9 +1,9 @@
-//! The only ways in which the state changes: one command per file, each with its input, its reply
-//! and its rule.
+//! The commands that change the state. Each has its own file, with its input, its reply and its
+//! logic.
 //!
-//! A command makes all its checks before it changes anything, so a refusal leaves no trace. To add
-//! one: a file here, a `mod` line, a line in `commands!` with its effect on the size of the state,
-//! and a golden encoding.
+//! A command performs all checks before it changes anything, so a rejected command has no effect.
+//! To add a command, add a file, a `mod` line, an entry in `commands!` with its effect on the state
+//! size, and a golden encoding.
 
 use serde::{Deserialize, Serialize};
 
@@ -101,20 +101,21 @@ mod unlock_node;
 mod update_cluster;
 mod upgrade_cluster;
 
-/// The idempotency key of a request, which tells a retry from a new request.
+/// The idempotency key of a request, which distinguishes a retry from a new request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
-    /// Identity of the caller (SPIFFE id).
+    /// The SPIFFE ID of the caller.
     pub caller: String,
-    /// Chosen by the caller, unique per request.
+    /// The request ID, chosen by the caller and unique per request.
     pub id: String,
-    /// SHA-256 of the body.
+    /// The SHA-256 of the request body.
     pub digest: Digest,
 }
 
 impl Request {
-    /// Refuses a caller or id that would make two requests' keys equal, or that is too long.
+    /// Rejects a caller or ID that is too long, or that could make the keys of two requests
+    /// collide.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let is_fit = |text: &str| text.len() <= limits::REQUEST_TEXT_MAX && !text.contains(char::is_control);
         if is_fit(&self.caller) && is_fit(&self.id) && !self.id.is_empty() {
@@ -129,14 +130,14 @@ impl Request {
     }
 }
 
-/// What goes through the log: a command, and who asked where that matters.
+/// The payload of a log entry: a command and, optionally, the request that caused it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CommandEnvelope {
-    /// Absent for Muster's own commands, which are safe to repeat.
+    /// The caller's request. `None` for Muster's internal commands, which are idempotent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Request>,
-    /// The change that is asked for.
+    /// The command to apply.
     #[serde(rename = "verb")]
     pub command: Command,
 }
@@ -149,20 +150,21 @@ impl<V: TypedCommand> From<V> for CommandEnvelope {
 
 /// A command with its typed reply.
 pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
-    /// What the proposer gets.
+    /// The reply that is returned to the proposer.
     type Reply: Send + 'static;
 
-    /// Its name, for logs and traces.
+    /// Returns the command's name, for logs and traces.
     fn name(&self) -> &'static str;
 
-    /// Carries it out.
+    /// Applies the command to the state.
     fn apply(self, state: &mut State, context: Context) -> Result<Self::Reply, Refusal>;
 
-    /// Extracts the typed reply from the general one; `None` if it belongs to another command.
+    /// Extracts the typed reply from a [`Reply`]. Returns `None` if the reply belongs to another
+    /// command.
     fn reply(reply: Reply) -> Option<Self::Reply>;
 }
 
-/// Any command, for whoever does not look into the reply.
+/// Lets callers that do not need a typed reply submit any command.
 impl TypedCommand for Command {
     type Reply = Reply;
 
@@ -183,34 +185,35 @@ macro_rules! commands {
     ($($module:ident :: $command:ident: $effect:ident -> $reply:ty),* $(,)?) => {
         $(pub use $module::$command;)*
 
-        /// All commands. The names and fields are a stored encoding: add, never rename. Each is
-        /// boxed: the largest has a KiB, and a command is moved many times on its way.
+        /// A state machine command. Variant and field names are part of the stored format: add new
+        /// ones, but never rename them. Variants are boxed because the largest is about 1 KiB and
+        /// commands are moved often.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs, reason = "each variant is documented at its type")]
         pub enum Command { $($command(Box<$command>)),* }
 
-        /// All replies.
+        /// The reply to a command.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs, reason = "each variant is documented at its command")]
         pub enum Reply { $($command($reply)),* }
 
         impl Reply {
-            /// Name of the command it answers.
+            /// Returns the name of the command that produced this reply.
             pub fn command_name(&self) -> &'static str {
                 match self { $(Self::$command(_) => stringify!($command)),* }
             }
         }
 
         impl Command {
-            /// Names of all commands, in the order of their declaration.
+            /// The names of all commands, in declaration order.
             pub const NAMES: &[&str] = &[$(stringify!($command)),*];
 
-            /// Name of the command, for logs and metrics.
+            /// Returns the command's name, for logs and metrics.
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$command(_) => stringify!($command)),* }
             }
 
-            /// What it does to the size of the state.
+            /// Returns the command's effect on the state size.
             pub(crate) fn effect(&self) -> Effect {
                 match self { $(Self::$command(_) => Effect::$effect),* }
             }

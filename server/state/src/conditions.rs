@@ -1,5 +1,5 @@
-//! Derives the conditions of clusters and nodes from the records, and decides which of them hold
-//! maintenance back.
+//! Derives the conditions of clusters and nodes from their records, and decides which conditions
+//! block maintenance.
 
 use muster_cluster::{
     claim,
@@ -32,10 +32,11 @@ impl Cluster {
         self.link.as_ref().is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// Returns the condition that keeps maintenance from starting on the named node, if any.
+    /// Returns the unhealthy condition that blocks maintenance on the named node, if any.
     ///
-    /// Maintenance of a node that causes an unhealthy condition may be its repair, and is not held
-    /// back. Neither is work without `evicts` by DNS, since an upgrade also replaces CoreDNS.
+    /// A node that causes an unhealthy condition is not blocked, because its maintenance may be the
+    /// repair. DNS blocks only work that evicts Pods (`evicts`), because an upgrade also replaces
+    /// CoreDNS.
     pub fn condition_against(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
         let counts =
             |kind: ClusterCondition| kind.is_of_control_plane() || (evicts && kind == ClusterCondition::DnsReady);
@@ -53,7 +54,7 @@ fn not_observed() -> Condition {
 }
 
 impl State {
-    /// Returns the conditions of a node; none until it has joined.
+    /// Returns a node's conditions. The list is empty until the node has joined.
     pub fn node_conditions(&self, node: &Node) -> Vec<(NodeCondition, Condition)> {
         let cluster = node.placement().filter(|_| node.has_joined()).and_then(|it| self.clusters.get(&it.cluster));
         let Some(cluster) = cluster else { return Vec::new() };
@@ -114,7 +115,7 @@ fn static_pods(node: &Node) -> Condition {
     }
 }
 
-/// Returns one control plane's part in a condition of its cluster.
+/// Derives one control plane's condition from the corresponding cluster condition.
 fn share(cluster: &Cluster, kind: ClusterCondition, name: &str, is_observed: bool) -> Condition {
     let whole = cluster.condition(kind);
     match whole.status {

@@ -1,8 +1,8 @@
-//! One control plane at a time: the rule for every job that may stop a control plane for a
-//! moment. A kind of job gets it by naming [`PermitKind::ControlPlane`].
+//! Ensures that jobs that may briefly stop a control plane run on only one control plane at a time.
+//! A job kind opts in by naming [`PermitKind::ControlPlane`].
 //!
-//! This permit is not stored. The node that has such an open job holds it. So it is free again
-//! whenever that job ends or is cancelled, and when its node is locked or removed.
+//! This permit is not stored: the node with such an open job holds it. It is therefore released
+//! whenever that job ends or is cancelled, and when the node is locked or removed.
 
 use std::fmt;
 
@@ -14,17 +14,17 @@ use crate::{
     record::{Cluster, Job, JobKind, Node, Permit, PermitKind},
 };
 
-/// Why a control plane can't be given an exclusive order now. Each has the name of whom it is
-/// about.
+/// The reason why a control plane cannot start an exclusive job now. Each variant holds the name of
+/// the node concerned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Hindrance {
-    /// A control plane does such a job now. This ends by itself.
+    /// A control plane is running an exclusive job. This resolves without intervention.
     Busy(String, JobKind),
     /// Another control plane is joining.
     Joining(String),
-    /// Another control plane is down, and why.
+    /// Another control plane is down, for the given reason.
     Down(String, String),
-    /// This control plane itself can't do the job, and why.
+    /// This control plane cannot run the job, for the given reason.
     Unable(String, &'static str),
 }
 
@@ -40,18 +40,19 @@ impl fmt::Display for Hindrance {
 }
 
 impl State {
-    /// All nodes of a cluster that were let in as control planes.
+    /// Returns all nodes of a cluster that were approved as control planes.
     pub fn control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id))
     }
 
-    /// The open job that holds the permit of a cluster's control planes.
+    /// Returns the open job that holds the cluster's control plane permit, if any.
     pub fn exclusive_job<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Job> {
         let mut open = self.control_planes(cluster).flat_map(Node::open_jobs);
         open.find(|job| job.kind.permit() == Some(PermitKind::ControlPlane))
     }
 
-    /// A permit of any kind, stored or not.
+    /// Returns a cluster's permit of any kind, including the control plane permit, which is derived
+    /// from open jobs.
     pub fn permit(&self, cluster: &Cluster, kind: PermitKind) -> Permit {
         match self.exclusive_job(&cluster.id).filter(|_| kind == PermitKind::ControlPlane) {
             Some(job) => Permit { holder: Some(job.node.clone()), since_ms: job.created_ms, ..Permit::default() },
@@ -59,8 +60,9 @@ impl State {
         }
     }
 
-    /// What keeps this control plane from an order of that exclusive kind; `None` if nothing does.
-    /// With `is_urgent`, only work that is under way on another control plane counts.
+    /// Returns what blocks this control plane from starting an exclusive job of the given kind, if
+    /// anything. With `is_urgent`, other control planes block it only while they have work in
+    /// progress.
     pub fn hindrance(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Hindrance> {
         let unable = |why| Some(Hindrance::Unable(node.label(), why));
         let place = node.placement().filter(|_| node.is_control_plane());
@@ -83,7 +85,7 @@ impl State {
             let joins_etcd = |other: &&Node| {
                 etcd_joiner.as_ref() == Some(&other.id) && other.attached.is_some() && !other.has_stopped()
             };
-            // Its job has ended when its agent started, which may be before its etcd.
+            // A reboot job ends when the agent starts, which may be before the node's etcd does.
             let reboots = |other: &&Node| other.attached.is_some() && other.back_by_ms() > Some(self.now_ms);
             let other = others.find(|other| joins_etcd(other) || reboots(other))?;
             let name = other.label();
@@ -99,14 +101,14 @@ impl State {
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
             true => why_down(other).or_else(|| other.why_not_back()).map(|why| Hindrance::Down(other.label(), why)),
-            // Nobody joins etcd while this one is not back, so it must not wait for them.
+            // No node joins etcd until this one is back, so it must not wait for joining nodes.
             false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Hindrance::Joining(other.label())),
         });
         of_nodes.or(joiner.map(Hindrance::Joining)).or_else(|| self.silent_member(cluster, node))
     }
 
-    /// After a job has begun or ended: if it is exclusive, shows that on its cluster, and on the
-    /// nodes that wait to join etcd.
+    /// Refreshes the cluster, and its nodes that wait to join etcd, after an exclusive job has
+    /// started or ended.
     pub(crate) fn show_permit_of(&mut self, kind: JobKind, node: &NodeId) {
         let node = self.nodes.get(node).filter(|node| node.is_control_plane());
         let place = node.and_then(Node::placement).filter(|_| kind.permit().is_some());
@@ -115,7 +117,8 @@ impl State {
         }
     }
 
-    /// Another member of etcd that does not answer. It need not be on one of Muster's nodes.
+    /// Returns a blocker for another etcd member that is unhealthy or not a voter. The member need
+    /// not be on one of Muster's nodes.
     fn silent_member(&self, cluster: &Cluster, node: &Node) -> Option<Hindrance> {
         let own = self.member_of(node).map(|own| &own.member.id);
         let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
@@ -125,7 +128,7 @@ impl State {
     }
 }
 
-/// Why its agent can't be given a job of that kind now.
+/// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
 pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
     if node.locked.is_some() || !node.is_proven() {
         return Some("it is locked, or has to prove anew who it is");
@@ -136,8 +139,8 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
     (!node.job_kinds.contains(kind)).then_some("its agent is too old")
 }
 
-/// Why a control plane that has joined can't be relied on. That its Node is NotReady is no reason:
-/// static Pods need no network plugin.
+/// Returns why a joined control plane counts as down, if it does. A NotReady Node does not count,
+/// because static Pods need no network plugin.
 pub(crate) fn why_down(node: &Node) -> Option<String> {
     if node.locked.is_some() || !node.is_proven() {
         return Some("it is locked, or has to prove anew who it is".into());

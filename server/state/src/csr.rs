@@ -1,8 +1,8 @@
-//! Which certificate requests of a cluster are to be approved: a pure function of the state and the
-//! request.
+//! Decides which of a cluster's certificate signing requests (CSRs) to approve, as a pure function
+//! of the state and the request.
 //!
-//! The content of a request is only a claim. What counts is the requester that the API server
-//! authenticated, and what the state knows about that token or node. Kubernetes' names are those of
+//! The content of a CSR is untrusted. Decisions rest on the requester that the API server
+//! authenticated, and on the state's record of that token or node. The Kubernetes names come from
 //! pkg/apis/certificates/helpers.go.
 
 mod judge;
@@ -23,33 +23,33 @@ pub use strict::NextAction;
 pub const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
 /// The signer of kubelet serving certificates.
 pub const SERVING_SIGNER: &str = "kubernetes.io/kubelet-serving";
-/// What the user name of a bootstrap token begins with.
+/// The user name prefix of bootstrap tokens.
 const TOKEN_USER: &str = "system:bootstrap:";
-/// What the user name of a kubelet begins with.
+/// The user name prefix of kubelets.
 pub const NODE_USER: &str = "system:node:";
 /// The group of kubelets, and the organisation in their certificates.
 pub const NODES: &str = "system:nodes";
 
-/// A certificate request as the API server tells of it, and what is in its PKCS#10.
+/// A CSR as reported by the API server, with the parsed content of its PKCS#10 request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CsrClaim {
     /// `spec.signerName`.
     pub signer: String,
-    /// `spec.username`: who the API server has authenticated.
+    /// `spec.username`: the user that the API server authenticated.
     pub user: String,
-    /// `spec.groups`, likewise.
+    /// `spec.groups`: the groups of the authenticated user.
     pub groups: BTreeSet<String>,
     /// `spec.usages`.
     pub usages: BTreeSet<String>,
-    /// What the PKCS#10 asks for; `None` if it is malformed or its signature is wrong.
+    /// The content of the PKCS#10 request. `None` if it is malformed or its signature is invalid.
     pub content: Option<CsrContent>,
-    /// A Node with the name of the request's join line exists and is Ready. Checked only for
-    /// requests from such lines.
+    /// Whether a Ready Node already has the name that the requester's join command is bound to.
+    /// Checked only for CSRs from such join commands.
     pub node_is_ready: bool,
 }
 
-/// What a PKCS#10 asks for.
+/// The names that a PKCS#10 request asks to have certified.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CsrContent {
@@ -61,48 +61,48 @@ pub struct CsrContent {
     pub dns_names: Vec<String>,
     /// IP addresses, as text.
     pub addresses: Vec<String>,
-    /// What else is in it: other parts of the subject, other names, other extensions and
-    /// attributes.
+    /// Everything else in the request: other parts of the subject, other names, other extensions
+    /// and attributes.
     pub others: Vec<String>,
 }
 
-/// What is to happen to a certificate request.
+/// The decision on a CSR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CsrDecision {
-    /// Approve it.
+    /// The CSR is approved.
     Approve,
-    /// Deny it, for this reason.
+    /// The CSR is denied, for the given reason.
     Deny(String),
-    /// A person has to decide, for this reason.
+    /// A user must decide on the CSR, for the given reason.
     Wait(String),
-    /// It is none of Muster's business.
+    /// Muster is not responsible for the CSR.
     Ignore,
-    /// The request is valid, but is held until it is certain that nobody else has its token. The
-    /// text says what it waits for.
+    /// The CSR is valid, but is held until it is certain that no one else has its token. The text
+    /// describes what it is waiting for.
     Hold(String),
 }
 
-/// A decision and whom it is about.
+/// A CSR decision, with the node and token that it concerns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Judgement {
     pub(crate) decision: CsrDecision,
     pub(crate) node: Option<NodeId>,
     pub(crate) token: Option<TokenId>,
-    /// Somebody else has the token, too.
+    /// Whether someone else also appears to hold the token.
     pub(crate) stolen: bool,
     /// The request's stage in strict mode.
     pub(crate) hold: Hold,
 }
 
-/// The group that a node's bootstrap token authenticates as.
+/// Returns the group that a node's bootstrap token authenticates as.
 #[must_use]
 pub fn bootstrap_group(cluster: &str, role: Role) -> String {
     format!("system:bootstrappers:muster:{cluster}:{role}")
 }
 
 impl CsrClaim {
-    /// The claim within the state's size limits. A request that is larger than any honest one is
-    /// treated as unreadable, so that nobody can bloat a command.
+    /// Truncates the claim to the state's size limits. A CSR that is larger than any legitimate one
+    /// is treated as unreadable, so that it cannot bloat a command.
     #[must_use]
     pub fn bounded(mut self) -> Self {
         if !self.is_bounded() {

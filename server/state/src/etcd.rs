@@ -1,5 +1,5 @@
-//! Rules for etcd's members: which may be removed, and which block a join. They are pure, so that
-//! the decision in the log and the check right before the action use the same rule.
+//! Rules for etcd membership: which members may be removed, and which block a join. The functions
+//! are pure, so the replicated decision and the final check before the action use the same rule.
 
 use std::net::IpAddr;
 
@@ -8,18 +8,19 @@ use crate::{
     record::{Cluster, EtcdMember, Node, Permit, PermitKind, WatchedMember},
 };
 
-/// Where kubeadm lets etcd listen for its peers.
+/// The etcd peer port that kubeadm configures.
 const PEER_PORT: u16 = 2380;
 
-/// The quorum of this many voters.
+/// Returns the quorum size for the given number of voters.
 pub const fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Checks that etcd keeps working if an operator removes this member.
+/// Checks that etcd keeps quorum if the member with this ID is removed.
 ///
 /// # Errors
-/// In a sentence, what it would cost and what to do instead.
+/// Returns a message if the member does not exist, is the only voter, or cannot be removed without
+/// losing quorum.
 pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> {
     let Some(leaving) = members.iter().find(|watched| watched.member.id == id) else {
         return Err(format!("etcd has no member {id}"));
@@ -50,7 +51,8 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> 
     Ok(())
 }
 
-/// That peer URL is the one that kubeadm gives the etcd of a machine with this address.
+/// Checks whether `url` is the etcd peer URL that kubeadm configures for a machine with this
+/// address.
 pub fn is_peer_url_of(url: &str, address: &str) -> bool {
     let Some(place) = url.strip_prefix("https://") else { return false };
     let Some((host, port)) = place.trim_end_matches('/').rsplit_once(':') else { return false };
@@ -60,13 +62,13 @@ pub fn is_peer_url_of(url: &str, address: &str) -> bool {
     port.parse() == Ok(PEER_PORT) && both.is_some_and(|(a, b)| same(a, b))
 }
 
-/// Whether the member's peer URL has one of these addresses.
+/// Checks whether one of the member's peer URLs has one of these addresses.
 fn is_at(watched: &WatchedMember, addresses: &[String]) -> bool {
     watched.member.peer_urls.iter().any(|url| addresses.iter().any(|address| is_peer_url_of(url, address)))
 }
 
-/// Where a node's etcd would listen: the addresses that an operator declared, or else one of those
-/// that the machine claims.
+/// Returns the addresses on which a node's etcd may listen: those declared in the cluster file, or
+/// else those that the machine reports.
 pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     let declared = node.placement().and_then(|place| cluster.spec.named_node(&place.name));
     let declared: Vec<String> =
@@ -74,15 +76,15 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// Whether the node has an address of the permit's last holder, whose node was removed or whose
-/// machine was reset.
+/// Checks whether the node shares an address with the permit's last holder, if that holder was
+/// removed or its machine was reset.
 pub fn comes_after(cluster: &Cluster, permit: &Permit, node: &Node) -> bool {
     permit.abandoned && addresses(cluster, node).iter().any(|address| permit.addresses.contains(address))
 }
 
-/// The member that a permit's holder left behind: a learner that never started, at the holder's
-/// address, after its machine was reset or its node was removed. Never another node's member, and
-/// never one that has run.
+/// Returns the member that a permit holder left behind: a learner that never started, at the
+/// holder's address, after the holder was reset or removed. Never returns another node's member, or
+/// one that has run.
 pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a WatchedMember> {
     let is_over = permit.holder.is_some() && permit.evidence_wanted && permit.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
@@ -90,9 +92,9 @@ pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a Watc
 }
 
 impl State {
-    /// The member that must be removed before this node may join etcd: it runs or ran at the
-    /// machine's address, and its data is no longer on the machine. A learner that never started
-    /// does not count, because kubeadm continues with it.
+    /// Returns the stale member that must be removed before this node can join etcd: one at the
+    /// machine's address whose data is no longer on the machine. A learner that never started does
+    /// not count, because kubeadm reuses it.
     pub fn former_member<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
         let addresses = addresses(cluster, node);
@@ -100,14 +102,14 @@ impl State {
         members.iter().find(|watched| !watched.is_unstarted_learner() && is_at(watched, &addresses))
     }
 
-    /// The started member that belongs to that node, by address or name.
+    /// Returns the node's started etcd member, matched by address or name.
     pub(crate) fn member_of<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
         let place = node.placement()?;
         let members = &self.clusters.get(&place.cluster)?.etcd.as_ref()?.members;
         self.former_member(node).or_else(|| members.iter().find(|watched| watched.member.name == place.name.as_str()))
     }
 
-    /// Why etcd can't be joined by that node now, though the permit may be free; `None` if it can.
+    /// Returns why the node cannot join etcd now even if the permit is free, or `None` if it can.
     pub fn etcd_hindrance(&self, cluster: &ClusterId, node: &Node) -> Option<String> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
@@ -136,9 +138,8 @@ impl State {
         Some(format!("etcd member {} is being taken out first", pending.member))
     }
 
-    /// Whether this learner, which blocks the permit, has never run and its machine is back, wiped,
-    /// and waiting for the permit. kubeadm continues with such a learner, so it need not be
-    /// removed.
+    /// Checks whether this learner, which blocks the permit, has never run and its machine is back,
+    /// wiped and waiting for the permit. kubeadm reuses such a learner, so it need not be removed.
     pub(crate) fn is_awaited(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
         let permit = cluster.permit(PermitKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
@@ -156,7 +157,7 @@ impl State {
         let permit = record.permits.get_mut(&PermitKind::EtcdJoin);
         if let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(holder)) {
             if is_elsewhere {
-                // It has left nothing behind.
+                // With external etcd, the holder cannot have left a member behind.
                 permit.holder = None;
                 return;
             }

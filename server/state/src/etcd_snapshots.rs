@@ -1,5 +1,5 @@
-//! The rules for snapshots of etcd: when one is due, who takes it, which servers keep it, and for
-//! how long. docs/snapshots.md says the same for operators.
+//! Scheduling and retention of etcd snapshots: when one is due, which control plane takes it, which
+//! servers store it, and for how long. See docs/snapshots.md.
 
 use std::collections::BTreeSet;
 
@@ -10,46 +10,48 @@ use crate::{
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
-/// The pause before a cluster's first snapshot, so that it does not slow the first joins, and after
-/// one that failed.
+/// The delay before a cluster's first snapshot, so that it does not slow the first joins, and after
+/// a failed snapshot.
 const PAUSE_MS: u64 = 600_000;
-/// So many of a cluster's newest snapshots stay whatever their age.
+/// The number of a cluster's newest snapshots that are kept regardless of age.
 const NEWEST_KEPT: usize = 6;
-/// The copies that a snapshot should have at least.
+/// The minimum number of servers that should store each snapshot.
 pub const COPIES: usize = 2;
-/// One snapshot may take one part in so many of the ceiling. A cluster needs room for two, and must
-/// leave some to the others.
+/// The divisor of the storage ceiling that gives the maximum size of one snapshot. A cluster needs
+/// room for two snapshots, and must leave room for other clusters.
 const CEILING_SHARE: u64 = 4;
-/// The problem of a snapshot that has neither come nor failed with a reason.
+/// The error for a snapshot that neither arrived nor failed with a reason.
 pub(crate) const NOT_COME: &str = "the last one that was asked for has not reached a server";
 
-/// Whether this is the id of a snapshot's key, and so a safe name for a file.
+/// Checks whether `text` is a valid snapshot key ID, and therefore a safe file name.
 #[must_use]
 pub fn is_snapshot_id(text: &str) -> bool {
     text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 impl State {
-    /// The members of the fleet that have a copy of that snapshot.
+    /// Returns the IDs of the current servers that have a copy of the snapshot.
     pub fn holders<'a>(&'a self, snapshot: &'a Snapshot) -> impl Iterator<Item = u64> {
         let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.standing.is_member());
         snapshot.servers.iter().copied().filter(is_member)
     }
 
-    /// Lists the servers that store all snapshots: the voters, and a learner beside a sole voter.
+    /// Returns the servers that store all etcd snapshots: the voters, plus one learner if there is
+    /// only one voter.
     pub fn snapshot_keepers(&self) -> BTreeSet<u64> {
         let with = |standing| self.servers.values().filter(move |it| it.standing == standing).map(|it| it.id);
         let voters = with(ServerStanding::Voter).count();
         with(ServerStanding::Voter).chain(with(ServerStanding::Learner)).take(voters.max(COPIES)).collect()
     }
 
-    /// The newest snapshot of a cluster that some server has.
+    /// Returns the cluster's newest etcd snapshot that at least one server stores.
     pub fn newest_snapshot<'a>(&'a self, cluster: &'a Cluster) -> Option<&'a Snapshot> {
         cluster.snapshots.kept.iter().rfind(|snapshot| self.holders(snapshot).next().is_some())
     }
 
-    /// Since when a cluster is without a new snapshot, in milliseconds since 1970. `None` if none
-    /// is expected: they are switched off, or no control plane of Muster's has had its etcd.
+    /// Returns the time since which the cluster has had no new etcd snapshot, in Unix milliseconds.
+    /// Returns `None` if none is expected: snapshots are disabled, etcd is external, or Muster has
+    /// joined no control plane.
     pub fn snapshot_waited_since(&self, cluster: &Cluster) -> Option<u64> {
         if cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
             return None;
@@ -60,7 +62,8 @@ impl State {
         newest.map(|snapshot| snapshot.taken_ms).or(joined_ms)
     }
 
-    /// The job of the pending snapshot, while its agent is attached and its time is not over.
+    /// Returns the job of the pending snapshot, if its agent is connected and the job has not timed
+    /// out.
     pub fn snapshot_under_way<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<&'a Job> {
         cluster.snapshots.pending.as_ref()?;
         self.tasks(&cluster.id).map(|(job, _)| job).find(|job| {
@@ -71,7 +74,7 @@ impl State {
         })
     }
 
-    /// Whether the hourly snapshot of a cluster should begin now.
+    /// Checks whether a cluster's hourly etcd snapshot should start now.
     pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
         let Some(since_ms) = self.snapshot_waited_since(cluster) else { return false };
         let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { PAUSE_MS };
@@ -80,18 +83,18 @@ impl State {
             && self.snapshot_under_way(cluster, now_ms).is_none()
     }
 
-    /// Chooses the control plane that takes the next snapshot. They take turns, also after a
-    /// failure, so that one with bad data does not spoil all snapshots.
+    /// Chooses the control plane that takes the next etcd snapshot. The choice rotates, also after
+    /// a failure, so that one node with bad data does not spoil every snapshot.
     ///
     /// # Errors
-    /// A sentence on why there is none.
+    /// Returns a message if etcd is external or no connected control plane can take snapshots.
     pub fn snapshot_taker<'a>(&'a self, cluster: &'a Cluster) -> Result<&'a Node, &'static str> {
         if cluster.spec.has_external_etcd() {
             return Err("its etcd is external: whoever runs that etcd backs it up");
         }
         let mut able: Vec<&Node> =
             self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
-        // Made-up snapshots must not take the place of real ones.
+        // Simulated snapshots must not displace real ones.
         if self.joined_control_planes(&cluster.id).any(|node| !node.rehearsed) {
             able.retain(|node| !node.rehearsed);
         }
@@ -105,11 +108,11 @@ impl State {
         turn.map(|turn| able[turn]).ok_or("the agents of its control planes are too old: upgrade one of them")
     }
 
-    /// Checks that this node was asked for that snapshot, and that so many bytes fit under the
-    /// ceiling. Returns the node's place.
+    /// Checks that the snapshot was requested from this node and that `bytes` fit under the storage
+    /// ceiling. Returns the node's placement.
     ///
     /// # Errors
-    /// Why it is not taken.
+    /// Fails if the node is unknown or locked, the snapshot is not pending, or it is too large.
     pub fn check_snapshot(&self, node: &NodeId, id: &str, bytes: u64, ceiling: u64) -> Result<&Placement, Refusal> {
         let node = self.node(node)?;
         node.check_unlocked()?;
@@ -128,8 +131,8 @@ impl State {
         Ok(place)
     }
 
-    /// The snapshots that are never thinned out: the newest, and until that has enough copies, the
-    /// newest one that has.
+    /// Returns the snapshots that are never pruned: the newest and, until that has enough copies,
+    /// the newest one that does.
     fn staying<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
         let kept = &cluster.snapshots.kept;
         let safest = kept.iter().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
@@ -138,8 +141,8 @@ impl State {
         staying
     }
 
-    /// Thins out the snapshots of one cluster by age. Then, while all are above the ceiling, drops
-    /// the oldest of the cluster that has the most bytes.
+    /// Prunes a cluster's snapshots by age. Then, while the total size exceeds the ceiling, drops
+    /// the oldest snapshot of the cluster that uses the most space.
     pub(crate) fn thin_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
         let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
         loop {
@@ -166,8 +169,8 @@ impl State {
     }
 }
 
-/// Whether it is one of the newest, the last of its hour within a day, or the last of its day (UTC)
-/// within a week.
+/// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
+/// hour within the past day, or the last of its day (UTC) within the past week.
 fn is_in_time(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
     let later = || all.iter().filter(|other| other.number > snapshot.number);
     let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);

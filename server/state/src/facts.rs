@@ -1,5 +1,5 @@
-//! What a machine claims about itself. Claims select records; they never grant anything. Their form
-//! and their bounds are those of `muster_cluster::facts`.
+//! The facts that a machine reports about itself. Facts are unverified claims: they select records
+//! but never grant access. Their format and limits are defined in `muster_cluster::facts`.
 
 pub use muster_cluster::Selector;
 pub use muster_cluster::facts::{Dropped, Facts, Finding, Preflight};

@@ -1,22 +1,23 @@
-//! What follows from each cause of failure.
+//! The retry policy for each cause of a failed join step.
 
 use muster_cluster::Cause;
 use serde::{Deserialize, Serialize};
 
-/// What is done after a failure.
+/// The retry policy after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rule {
-    /// The same again, after a pause.
+    /// Retry the same step after a backoff.
     RetryAsIs,
-    /// A new token (and certificate key upload), then again.
+    /// Retry with a new bootstrap token and a new certificate upload.
     RetryWithFreshCredentials,
-    /// `kubeadm reset`, then again with fresh credentials.
+    /// Run `kubeadm reset`, then retry with new credentials.
     ResetThenRetry,
-    /// Nothing more until an operator says so.
+    /// Do not retry until a user requests it.
     StopAndAsk,
 }
 
-/// What fixes the cause: time, new credentials, a reset, or only an operator.
+/// Returns the retry policy for a cause, based on what fixes it: time, new credentials, a reset or
+/// a user.
 fn rule_of(cause: Cause) -> Rule {
     match cause {
         Cause::PinMismatch
@@ -66,14 +67,15 @@ fn rule_of(cause: Cause) -> Rule {
     }
 }
 
-/// The rule for a cause. `clean` says that the machine was left, or put back, as it was; without it
-/// no new join starts, because kubeadm is not idempotent.
+/// Returns the retry policy for a cause. `clean` means that the machine is in its original state.
+/// Otherwise no new join starts, because kubeadm is not idempotent.
 pub fn rule_for(cause: &str, clean: bool) -> Rule {
-    // A name that is not known comes from an agent of another version.
+    // An unknown cause comes from an agent of another version.
     if clean { rule_of(cause.parse().unwrap_or(Cause::Unknown)) } else { Rule::StopAndAsk }
 }
 
-/// Pause before attempt `failures + 1`, milliseconds: 5 s doubling up to 5 min.
+/// Returns the backoff before attempt `failures + 1`, in milliseconds. It starts at 5 s and doubles
+/// up to 5 min.
 pub fn backoff_ms(failures: u32) -> u64 {
     let doublings = failures.saturating_sub(1).min(6);
     (5_000_u64 << doublings).min(300_000)
@@ -84,13 +86,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unclean_machine_is_never_retried() {
+    fn unclean_machine_is_never_retried() {
         assert_eq!(rule_for("ApiServerUnreachable", false), Rule::StopAndAsk);
         assert_eq!(rule_for("ApiServerUnreachable", true), Rule::ResetThenRetry);
     }
 
     #[test]
-    fn what_a_reset_does_not_mend_waits_for_an_operator_and_an_unknown_cause_is_tried_again() {
+    fn permanent_causes_stop_and_unknown_causes_retry() {
         for cause in ["KubectlMissing", "Swap", "DiskFull", "ExternalCa"] {
             assert_eq!(rule_for(cause, true), Rule::StopAndAsk, "{cause}");
         }
@@ -98,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_grows_and_is_bounded() {
+    fn backoff_grows_up_to_limit() {
         assert_eq!(backoff_ms(1), 5_000);
         assert_eq!(backoff_ms(2), 10_000);
         assert_eq!(backoff_ms(100), 300_000);

@@ -1,4 +1,4 @@
-//! A fleet for tests in which everything that is secret holds a canary.
+//! A test fleet in which every secret holds a canary value, so that tests can detect leaks.
 
 use std::collections::BTreeMap;
 
@@ -18,16 +18,16 @@ use crate::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest as _, Sha256};
 
-/// The time of every command, milliseconds since 1970.
+/// The timestamp of every command, in Unix milliseconds.
 pub const NOW_MS: u64 = 1_800_000_000_000;
-/// The cluster's id.
+/// The ID of the test cluster.
 pub const CLUSTER: &str = "11111111-0000-4000-8000-000000000001";
-/// The enrolment token's public part.
+/// The public ID of the enrolment token.
 pub const TOKEN: &str = "abcdefgh";
-/// The join line's token's public part.
+/// The public ID of the join command's bootstrap token.
 pub const LINE_TOKEN: &str = "zyxwvu";
-/// What stands for every secret, 32 bytes each: a sealed key of the fleet and of the cluster, a
-/// wrapped data key, the certificate key, two bootstrap tokens, the hash of an enrolment token.
+/// The 32-byte placeholders for all secrets: a fleet key, a cluster key, a wrapped data key, the
+/// certificate key, two bootstrap tokens, and the hash of an enrolment token.
 pub const CANARIES: [&[u8; 32]; 7] = [
     b"canary-fleet-key-0123456789abcde",
     b"canary-cluster-key-0123456789abc",
@@ -38,7 +38,7 @@ pub const CANARIES: [&[u8; 32]; 7] = [
     b"canary-enrolment-hash-0123456789",
 ];
 
-/// The canaries that are in some bytes: as they are, in base64, or in hexadecimal digits.
+/// Returns the canaries that occur in `bytes`, whether raw, as base64 or as hex.
 pub fn canaries_in(bytes: &[u8]) -> Vec<&'static str> {
     let text = String::from_utf8_lossy(bytes).to_lowercase();
     let found = CANARIES.iter().filter(|canary| {
@@ -73,7 +73,8 @@ pub fn mk_spec() -> ClusterSpec {
     spec
 }
 
-/// A fleet with cluster `prod`, an enrolment token for its workers and a token of a join line.
+/// Builds a fleet with the cluster `prod`, an enrolment token for its workers and a join command
+/// token.
 pub fn mk_state() -> State {
     let mut state = State::default();
     let found = FoundFleet {
@@ -131,7 +132,7 @@ pub fn mk_token(id: &str, key_sha256: Digest) -> CreateEnrolmentToken {
     }
 }
 
-/// The key of the machine that enrols under an id.
+/// Returns the identity key of the test machine that enrols with this ID.
 pub fn key_of(id: &str) -> Digest {
     Digest(Sha256::digest(id).into())
 }
@@ -149,7 +150,7 @@ pub fn mk_enrol(id: &str, token: Option<(TokenId, Digest)>) -> Enrol {
     }
 }
 
-/// What a node's agent says later on its stream.
+/// Builds a hello that an agent sends on an established stream, so without a key or an instance ID.
 pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> RecordHello {
     RecordHello {
         node: node.clone(),
@@ -165,34 +166,34 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
     }
 }
 
-/// A success as an agent reports it.
+/// Builds a successful job outcome.
 pub fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
     JobOutcome::Succeeded { members, observation: None, summary: String::new() }
 }
 
-/// A failure that has changed nothing.
+/// Builds a failed job outcome that left the machine unchanged.
 pub fn failed(message: &str) -> JobOutcome {
     JobOutcome::Failed { cause: "Unknown".into(), message: message.into(), clean: true }
 }
 
-/// A machine that waits for an operator.
+/// Enrols a machine without a token, so that it is pending approval.
 pub fn pending(state: &mut State, id: &str) -> NodeId {
     state.apply_command(NOW_MS, mk_enrol(id, None)).unwrap().node
 }
 
-/// A worker that a token of its pool admitted.
+/// Enrols a worker with the pool's token.
 pub fn worker(state: &mut State, id: &str) -> NodeId {
     state.apply_command(NOW_MS, mk_enrol(id, Some((TOKEN.into(), Digest(*CANARIES[6]))))).unwrap().node
 }
 
-/// A control plane that an operator approved under a name.
+/// Enrols a machine and approves it as a control plane with the given name.
 pub fn control_plane(state: &mut State, id: &str, name: &str) -> NodeId {
     let node = pending(state, id);
     state.apply_command(NOW_MS, mk_approval(state, &node, "cp", name)).unwrap();
     node
 }
 
-/// An administrator's word for a machine that waits.
+/// Builds an administrator's approval of a pending machine.
 pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> ApproveNode {
     ApproveNode {
         node: node.clone(),

@@ -1,4 +1,4 @@
-//! What of the state goes into the hash by which servers compare their states.
+//! Hashes the state, so that servers can detect divergence between their replicas.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +10,13 @@ use crate::{
     record::{Identity, Node},
 };
 
-/// The state is hashed in this many parts, one per log window. After that many windows all of it
-/// has been compared.
+/// The number of parts in which the state is hashed, one per log window. After this many windows,
+/// the whole state has been compared.
 pub(crate) const PARTS: u64 = 64;
 
 impl State {
-    /// Adds the records that the changes concern, as they are now: equal states add equal bytes.
+    /// Hashes the current content of the records that `changes` refers to. Equal states add equal
+    /// bytes.
     pub fn hash_changed(&self, changes: &BTreeSet<Change>, hash: &mut Sha256) {
         let counters = (self.version, self.now_ms, self.last_event, self.last_job, self.last_server, self.audit.head);
         add(hash, &counters);
@@ -24,13 +25,13 @@ impl State {
                 Change::Node(id) => add(hash, &self.nodes.get(id).map(decided)),
                 Change::Cluster(id) => add(hash, &self.clusters.get(id)),
                 Change::Server(id) => add(hash, &self.servers.get(id)),
-                // Counted above, or compared part by part.
+                // Covered by the counters above, or by `hash_part`.
                 Change::Event(_) | Change::TokenGone(_) | Change::Fleet | Change::Other => {}
             }
         }
     }
 
-    /// Adds one part of everything, by number: all [`PARTS`] together are the whole state.
+    /// Hashes one numbered part of the state. All [`PARTS`] together cover the whole state.
     pub fn hash_part(&self, part: u64, hash: &mut Sha256) {
         let part = part % PARTS;
         if part == 0 {
@@ -52,10 +53,11 @@ impl State {
     }
 }
 
-/// What the state has decided about a node. The rest of its record is large, and is only copied
-/// from commands: [`State::hash_part`] compares it.
+/// Returns the fields of a node that the state machine computes. The rest of the record is large
+/// and only copied from commands, so [`State::hash_part`] covers it.
 ///
-/// Every field is named, so that a new one is not forgotten. It may count only from its version on.
+/// Every field is named so that a new one is not forgotten. A new field may be hashed only once its
+/// state version is active.
 #[rustfmt::skip]
 fn decided(node: &Node) -> impl Serialize {
     let Node {
@@ -83,8 +85,8 @@ fn add_part<T: Serialize>(hash: &mut Sha256, part: u64, all: impl IntoIterator<I
 }
 
 fn add(hash: &mut Sha256, what: &impl Serialize) {
-    // Records are what snapshots hold, so they have a JSON. It is hashed in one piece, which costs
-    // less than hashing each of its words.
+    // Records are stored in snapshots, so serialisation cannot fail. Hashing one buffer is cheaper
+    // than hashing each JSON token.
     let mut json = Vec::with_capacity(8 * 1024);
     let _written = serde_json::to_writer(&mut json, what);
     json.push(0);

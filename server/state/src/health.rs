@@ -1,5 +1,5 @@
-//! What a node's phase does not tell: whether its agent is missed, and what keeps it from being
-//! Ready. Derived from the records each time, and never stored.
+//! Node health beyond the phase: whether the agent is unexpectedly disconnected, and why the node
+//! is not Ready. Always derived from the records, never stored.
 
 use muster_cluster::facts::KUBELET_DOWN;
 use strum::{IntoStaticStr, VariantArray};
@@ -10,20 +10,21 @@ use crate::{
     record::{Departure, Node, StreamEnd},
 };
 
-/// Something about a node that does not end by itself.
+/// A node problem that does not resolve without intervention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
 pub enum Trouble {
-    /// A finding of its preflight report, or a Node of its name, holds its join back.
+    /// A preflight finding, or an existing Node with the same name, blocks the join.
     Unfit,
-    /// It has joined, and its agent says that its kubelet does not run.
+    /// The node has joined, but its agent reports that the kubelet is not running.
     KubeletDown,
-    /// It had been Ready and is not any more, for another reason.
+    /// The node was Ready and no longer is, for any other reason.
     NotReady,
 }
 
 impl Node {
-    /// How and since when its agent is missed. Nobody misses an agent that has never attached, that
-    /// is locked out, or that was started only to join its machine.
+    /// Returns how and when the node's agent disconnected, if it is expected to be connected. An
+    /// agent is not expected if it has never connected, is locked out, or ran only to join its
+    /// machine.
     pub fn away(&self) -> Option<Departure> {
         let is_expected = !matches!(
             self.phase,
@@ -33,7 +34,8 @@ impl Node {
         (is_expected && self.attached.is_none() && departure.how != StreamEnd::Finished).then_some(departure)
     }
 
-    /// Whether it is Ready, and nothing makes that doubtful.
+    /// Checks whether the node is Ready, its agent is not unexpectedly disconnected, and its
+    /// kubelet is running.
     pub fn counts_as_ready(&self) -> bool {
         self.phase == Phase::Ready && self.away().is_none() && !self.lacks_kubelet()
     }
@@ -44,7 +46,7 @@ impl Node {
 }
 
 impl State {
-    /// What is wrong with a node, beyond what its phase says.
+    /// Returns the node's health problem, if it has one that its phase does not show.
     pub fn trouble(&self, node: &Node) -> Option<Trouble> {
         if node.phase == Phase::Preflight {
             let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());

@@ -1,5 +1,5 @@
-//! Indexes for the lookups of an enrolment, so that ten thousand machines that boot at once don't
-//! each scan all the others. They are derived from the nodes, not stored, and rebuilt when a
+//! Indexes for enrolment lookups, so that 10,000 machines that boot at once do not each scan all
+//! the others. The indexes are derived from the nodes, are not stored, and are rebuilt when a
 //! snapshot is loaded.
 
 mod removed;
@@ -19,34 +19,35 @@ use crate::{
 /// Nodes by key, name and hardware.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
-    /// By their key, their next key and those they had.
+    /// Nodes by their current, next and previous keys.
     keys: BTreeMap<Digest, NodeId>,
-    /// Nodes and waiting machines by their lasting key.
+    /// Nodes and pending machines by their device key.
     lasting_keys: BTreeMap<Digest, BTreeSet<NodeId>>,
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
     /// The control planes of each cluster.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
-    /// Those that were let in, by marks of their hardware.
+    /// Approved nodes by hardware identifier.
     marks: BTreeMap<Mark, BTreeSet<NodeId>>,
-    /// The waiting machines by their marks. Kept separate, because anybody can claim any mark.
+    /// Pending machines by hardware identifier. Kept separate, because any client can claim any
+    /// identifier.
     claimed_marks: BTreeMap<Mark, BTreeSet<NodeId>>,
-    /// Those that were let in, by their machine-id.
+    /// Approved nodes by machine-id.
     machine_ids: BTreeMap<String, BTreeSet<NodeId>>,
-    /// How many wait for an operator, by the network they came from.
+    /// The number of pending machines per source network.
     queue: BTreeMap<String, usize>,
     queued: usize,
     removed: removed::Removed,
 }
 
-/// Nodes are added, changed and taken away through these, so that the index follows.
+/// Node mutations that keep the index up to date.
 impl State {
-    /// Adds a node.
+    /// Adds a node and indexes it.
     pub(crate) fn put_node(&mut self, node: Node) {
         self.index.add(&node);
         self.nodes.insert(node.id.clone(), node);
     }
 
-    /// Takes a node away.
+    /// Removes a node from the state and the index, and returns it.
     pub(crate) fn take_node(&mut self, id: &NodeId) -> Option<Node> {
         let node = self.nodes.remove(id)?;
         self.index.remove(&node);
@@ -54,7 +55,7 @@ impl State {
         Some(node)
     }
 
-    /// Changes a node and updates the indexes. Use it for keys, standing and claims.
+    /// Changes a node and updates the indexes. Use this to change keys, approval status or facts.
     pub(crate) fn change_node<T>(&mut self, id: &NodeId, change: impl FnOnce(&mut Node) -> T) -> Result<T, Refusal> {
         let node = self.nodes.get_mut(id).ok_or_else(|| Refusal::not_found("node", id))?;
         self.index.remove(node);
@@ -103,10 +104,11 @@ impl fmt::Display for Mark {
     }
 }
 
-/// How the hardware of `now` differs from `before`, if it is certainly another machine: both have a
-/// mark that survives changing a card or a disk, and they share no mark. A different UUID and
-/// serial number are also enough: a card may have been moved, and the BMCs of a whole series may
-/// report one MAC address.
+/// Describes how the hardware of `now` differs from `before`, if it is certainly another machine.
+///
+/// That is the case if both have a UUID or serial number and they share no identifier. A different
+/// UUID and a different serial number are also enough: a network card may have been moved, and the
+/// BMCs of a whole series may report the same MAC address.
 pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     if before == now {
         return None;
@@ -120,13 +122,13 @@ pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     (is_other_board || before.is_disjoint(&now)).then(|| format!("{is}, before {was}"))
 }
 
-/// The network that an address counts as for the queue's limit.
+/// Returns the network under which an address is counted for the approval queue's limit.
 fn network(from: &str) -> String {
     from.parse().map_or_else(|_| from.to_owned(), |address| limits::network(address).to_string())
 }
 
-/// The keys by which a node is indexed. None for a node from a backup: its keys are remembered, but
-/// a machine that presents one is treated as new.
+/// Returns the keys by which a node is indexed. A node restored from a backup has none: a machine
+/// that presents one of its old keys is treated as new.
 fn keys(node: &Node) -> impl Iterator<Item = Digest> {
     let identity = &node.identity;
     let is_proven = node.is_proven();
@@ -203,53 +205,53 @@ impl Index {
         if node.placement().is_some() { &mut self.marks } else { &mut self.claimed_marks }
     }
 
-    /// The node that has, is about to have, or had that key.
+    /// Returns the node whose current, next or previous key is `key`.
     pub(crate) fn by_key(&self, key: &Digest) -> Option<&NodeId> {
         self.keys.get(key)
     }
 
-    /// The node and the waiting machines that have that lasting key.
+    /// Returns the node and the pending machines that have this device key.
     pub(crate) fn with_lasting_key(&self, key: &Digest) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.lasting_keys.get(key).into_iter().flatten()
     }
 
-    /// The node of that name in that cluster.
+    /// Returns the node with this name in the cluster.
     pub(crate) fn by_name(&self, cluster: &ClusterId, name: &NodeName) -> Option<&NodeId> {
         self.names.get(&(cluster.clone(), name.clone()))
     }
 
-    /// The control planes of that cluster, by id.
+    /// Returns the cluster's control planes, ordered by ID.
     pub(crate) fn control_planes(&self, cluster: &ClusterId) -> impl Iterator<Item = &NodeId> {
         self.control_planes.get(cluster).into_iter().flatten()
     }
 
-    /// The nodes that were let in and show that mark.
+    /// Returns the approved nodes that have this hardware identifier.
     pub(crate) fn showing(&self, mark: &Mark) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.marks.get(mark).into_iter().flatten()
     }
 
-    /// The nodes that were let in and have that machine-id.
+    /// Returns the approved nodes that have this machine-id.
     pub(crate) fn with_machine_id(&self, id: &str) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.machine_ids.get(id).into_iter().flatten()
     }
 
-    /// The machines that wait and claim that mark.
+    /// Returns the pending machines that claim this hardware identifier.
     pub(crate) fn claiming(&self, mark: &Mark) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.claimed_marks.get(mark).into_iter().flatten()
     }
 
-    /// Whether any waiting machine claims a mark.
+    /// Checks whether any pending machine claims a hardware identifier.
     pub(crate) fn has_claims(&self) -> bool {
         !self.claimed_marks.is_empty()
     }
 
-    /// Networks from which no more machines can wait.
+    /// Returns the networks that have reached the limit of pending machines.
     pub(crate) fn full_networks(&self) -> impl Iterator<Item = &str> {
         let is_full = |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.queued >= limits::PENDING_MAX;
         self.queue.iter().filter(move |(_, count)| is_full(**count)).map(|(network, _)| network.as_str())
     }
 
-    /// How many machines wait for an operator: in all, and from the network of that address.
+    /// Returns the number of pending machines in total, and from the network of the given address.
     pub(crate) fn queued(&self, from: &str) -> (usize, usize) {
         (self.queued, self.queue.get(&network(from)).copied().unwrap_or_default())
     }

@@ -1,4 +1,4 @@
-//! Questions about jobs that need more than one node's record.
+//! Job queries and updates that span more than one node's record.
 
 use crate::{
     Change, ClusterId, JobId, NodeId, State, limits,
@@ -6,23 +6,23 @@ use crate::{
 };
 
 impl State {
-    /// The task or order with that id. It looks at every node.
+    /// Finds a task or user-requested job by ID. This scans all nodes.
     pub fn job(&self, id: &JobId) -> Option<&Job> {
         self.nodes.values().flat_map(|node| &node.jobs).find(|job| job.id == *id)
     }
 
-    /// The node holds the permit that this kind of job needs, or it needs none.
+    /// Checks whether the node holds the permit that this kind of job needs, or the job needs none.
     pub fn may_run(&self, node: &Node, kind: JobKind) -> bool {
-        // The permit of control planes is held by the order itself.
+        // The control plane permit is held implicitly by the job itself.
         let Some(kind) = kind.permit().filter(|kind| *kind != PermitKind::ControlPlane) else { return true };
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let permit = cluster.permit(kind);
         permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt
     }
 
-    /// Nothing holds the job back: no other job, no permit, no lock.
+    /// Checks whether the job may run now: no other job, permit or node lock blocks it.
     pub fn is_due(&self, node: &Node, job: &Job) -> bool {
-        // A worker that has come back keeps its jobs, and joins first.
+        // A re-enrolled worker keeps its jobs, but must join first.
         let joins_first = node.is_returning() && !job.kind.is_step() && !node.has_joined();
         !joins_first && node.locked.is_none() && node.is_turn_of(job) && self.may_run(node, job.kind)
     }
@@ -33,7 +33,7 @@ impl State {
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
     }
 
-    /// Gives a node a task or an order, which `fill` completes. Gives its number.
+    /// Adds a job to a node, after `fill` has completed its fields. Returns the job number.
     pub(crate) fn add_job(&mut self, node: &NodeId, kind: JobKind, fill: impl FnOnce(Job) -> Job) -> u64 {
         self.last_job += 1;
         let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
@@ -44,7 +44,7 @@ impl State {
         self.last_job
     }
 
-    /// Drops tasks; a late report on one says nothing. Their nodes are told.
+    /// Drops the matching tasks and notifies their nodes. Late reports on them are ignored.
     pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &Task) -> bool) {
         let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
         for (owner, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
@@ -55,7 +55,7 @@ impl State {
         }
     }
 
-    /// Some Nodes of the cluster that lack what their pool names now, if there are any.
+    /// Returns the next batch of Nodes whose labels or taints differ from their pool's, if any.
     pub fn relabel_due(&self, cluster: &Cluster) -> Option<Relabel> {
         let mut due = self.nodes_of(&cluster.id).filter_map(|node| {
             let place = node.placement()?;
@@ -70,10 +70,12 @@ impl State {
         Some(Relabel { nodes, from: from.clone(), to: Labelling::of(pool) })
     }
 
-    /// The next change of labels and taints, if `unfinished` may have reached only some of its
-    /// Nodes. It is repeated if their pool is the same. Otherwise the Nodes go from what it gave
-    /// them to what the pool names now. That changes no record, so [`State::relabel_due`] does the
-    /// rest afterwards.
+    /// Returns the next change of labels and taints, given that `unfinished` may have reached only
+    /// some of its Nodes.
+    ///
+    /// If the pool is unchanged, `unfinished` is repeated. Otherwise its Nodes are changed from its
+    /// target values to the pool's current ones. That changes no record, so [`State::relabel_due`]
+    /// completes the work afterwards.
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
         if cluster.may_be_outdated() {
             return None;
@@ -89,7 +91,7 @@ impl State {
         again.or_else(|| self.relabel_due(cluster))
     }
 
-    /// Notes that these Nodes have got their labels and taints.
+    /// Records that the labels and taints of these Nodes were updated.
     pub(crate) fn note_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
         for name in &relabel.nodes {
             let node = self.index.by_name(cluster, name).and_then(|id| self.nodes.get_mut(id));

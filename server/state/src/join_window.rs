@@ -1,5 +1,5 @@
-//! Join windows: the time in which control planes of a cluster may read `kubeadm-certs` under one
-//! certificate key.
+//! Join windows: the periods in which a cluster's joining control planes may read `kubeadm-certs`
+//! under one certificate key.
 
 use crate::{
     ClusterId, State, TokenId,
@@ -7,16 +7,17 @@ use crate::{
 };
 
 impl State {
-    /// Whether somebody reads that cluster's `kubeadm-certs` now or soon: a control plane that is
-    /// joining or about to (unless it gets its files directly), or one with a printed join line.
+    /// Checks whether the cluster's `kubeadm-certs` Secret is needed now or soon: by a control
+    /// plane that is joining or about to (unless it receives its certificates directly), or by a
+    /// control plane join command.
     #[must_use]
     pub fn is_join_window_open(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         self.nodes_of(cluster).any(|node| self.reads_certificates(node))
             || self.is_line_for_a_control_plane_out(cluster, now_ms)
     }
 
-    /// A join line for a control plane was printed and still works, or will: it holds the present
-    /// certificate key.
+    /// Checks whether a control plane join command has been issued and is, or will become, valid.
+    /// Such a command contains the current certificate key.
     #[must_use]
     pub fn is_line_for_a_control_plane_out(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         let mut tokens = self.bootstrap_tokens.values().filter(|token| token.cluster == *cluster);
@@ -26,9 +27,9 @@ impl State {
         })
     }
 
-    /// Tokens whose Secrets must be created. The one that `kubeadm init` creates is left out. So
-    /// are control-plane join lines until `kubeadm-certs` exists, because a machine waiting with
-    /// such a line reads it at once.
+    /// Returns the tokens whose Secrets must be created. Excludes the token that `kubeadm init`
+    /// creates. Also excludes control plane join commands until `kubeadm-certs` exists, because a
+    /// machine that waits with one reads that Secret immediately.
     pub fn tokens_to_make<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {
@@ -40,7 +41,7 @@ impl State {
         minted.filter(may_be_known).map(|token| &token.id)
     }
 
-    /// Tokens whose Secrets are to be deleted.
+    /// Returns the tokens whose Secrets must be deleted.
     pub fn tokens_to_delete<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = &'a TokenId> {
         self.tokens_in(cluster, BootstrapTokenState::Ending).map(|token| &token.id)
     }
@@ -53,7 +54,8 @@ impl State {
         self.bootstrap_tokens.values().filter(move |token| token.cluster == cluster.id && token.state == state)
     }
 
-    /// The token made for the node's coming attempt, unless it was ended.
+    /// Returns the bootstrap token for the node's next attempt, unless it has been revoked or
+    /// deleted.
     #[must_use]
     pub fn coming_token(&self, node: &Node) -> Option<&BootstrapToken> {
         let token = self.bootstrap_tokens.get(node.bootstrap_token.as_ref()?)?;

@@ -1,5 +1,5 @@
-//! Whose lasting key counts, and when it lets a machine in as the worker that it was. The rules are
-//! in docs/decisions/0019-a-lasting-key-brings-a-worker-back.md.
+//! Decides when a device key is trusted, and when it re-admits a machine as its former worker. See
+//! docs/decisions/0019-a-lasting-key-brings-a-worker-back.md.
 
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
@@ -9,22 +9,22 @@ use crate::{
     record::{LinkCondition, Node, Pool, ProvedKey, Role, StreamEnd},
 };
 
-/// What follows from the lasting key of a node, for a waiting machine that has proved it.
+/// The outcome for a pending machine that has proved a node's device key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// It is let in by itself as soon as the node is known to be gone.
+    /// The machine is approved automatically once the node is known to be gone.
     ComesBack,
-    /// A second machine has the key.
+    /// A second machine has the same key.
     Copied,
-    /// The key is in the firmware, and the pool does not allow that any more.
+    /// The key is stored in firmware, which the pool no longer allows.
     NotAllowed,
-    /// The node's agent was started only for its join, and no link is up: nobody can be asked
-    /// whether the node still runs.
+    /// Muster cannot tell whether the node still runs: its agent ran only for the join, and the
+    /// link to the cluster is down.
     NobodyToAsk,
 }
 
 impl State {
-    /// The pool of a worker.
+    /// Returns the node's pool if the node is a worker.
     fn pool_of_worker(&self, node: &Node) -> Option<&Pool> {
         let place = node.placement().filter(|place| place.role == Role::Worker)?;
         self.clusters.get(&place.cluster)?.spec.pool(&place.pool)
@@ -34,13 +34,14 @@ impl State {
         self.pool_of_worker(node).is_some_and(|pool| pool.firmware_keys || !key.in_firmware)
     }
 
-    /// The lasting key of a node, if it counts: it was not copied, and the pool allows its kind.
+    /// Returns the node's device key if it is trusted: it was not copied, and the pool allows its
+    /// kind.
     pub fn lasting_key_of(&self, node: &Node) -> Option<Digest> {
         let lasting = node.identity.lasting_key.filter(|it| !it.copied && self.allows(node, it.proved))?;
         Some(lasting.proved.key)
     }
 
-    /// Whether a node's machine is to make a lasting key in its firmware, unless it has a TPM.
+    /// Checks whether a node's machine should create a device key in its firmware if it has no TPM.
     pub fn wants_firmware_key(&self, node: &Node) -> bool {
         node.identity.lasting_key.is_none()
             && node.facts.ephemeral_state
@@ -51,23 +52,23 @@ impl State {
         self.index.with_lasting_key(key).filter_map(|id| self.nodes.get(id))
     }
 
-    /// The node to which that lasting key is bound.
+    /// Returns the node that this device key is bound to.
     pub fn holder_of(&self, key: &Digest) -> Option<&Node> {
         self.with_lasting_key(key).find(|node| node.placement().is_some())
     }
 
-    /// The waiting machines that have proved that lasting key.
+    /// Returns the pending machines that have proved this device key.
     pub(crate) fn waiting_with<'a>(&'a self, key: &Digest) -> impl Iterator<Item = &'a Node> + use<'a> {
         self.with_lasting_key(key).filter(|node| node.waits_from().is_some())
     }
 
-    /// The worker that a machine with this lasting key and this hardware is.
+    /// Returns the worker that has this device key, if the key is trusted and the hardware matches.
     pub fn worker_of(&self, key: &Digest, facts: &Facts) -> Option<&Node> {
         let node = self.holder_of(key).filter(|node| self.lasting_key_of(node).is_some())?;
         other_hardware(&node.facts, facts).is_none().then_some(node)
     }
 
-    /// The node whose lasting key a waiting machine has proved, and what follows from that.
+    /// Returns the node whose device key a pending machine has proved, and the resulting outcome.
     pub fn claim_of(&self, machine: &Node) -> Option<(&Node, Claim)> {
         let key = machine.waits_from().and(machine.identity.lasting_key)?.proved.key;
         let node = self.holder_of(&key)?;
@@ -83,8 +84,8 @@ impl State {
         Some((node, claim))
     }
 
-    /// The worker that a machine is to be again now. `machine` is its id in the queue, or the one
-    /// that it would get there.
+    /// Returns the worker that a machine can now be re-admitted as, if any. `machine` is its ID in
+    /// the approval queue, or the ID that it would get there.
     pub(crate) fn due_back(&self, key: &Digest, facts: &Facts, machine: &NodeId, now_ms: u64) -> Option<NodeId> {
         let node = self.worker_of(key, facts)?;
         let was_seen = node.departure.is_some_and(|departure| departure.how != StreamEnd::Unseen);
@@ -102,14 +103,15 @@ impl State {
             && (node.api.is_none() || link.is_none_or(|link| link.condition != LinkCondition::Connected))
     }
 
-    /// Whether a node has a lasting key that counts, and a waiting machine has not proved it.
+    /// Checks whether `node` has a trusted device key that the pending `machine` has not proved.
     pub fn lacks_lasting_key(&self, machine: &Node, node: &Node) -> bool {
         let proved = machine.identity.lasting_key.map(|lasting| lasting.proved.key);
         self.lasting_key_of(node).is_some_and(|key| proved != Some(key))
     }
 
-    /// Refuses to certify a key of a node that its lasting key has not signed. That holds for a
-    /// copied one too: who has stolen the identity key alone can make it count as copied.
+    /// Checks that the node's device key, if it has one, has signed the key to be certified. This
+    /// also applies to a device key that is marked as copied, because an attacker with only the
+    /// identity key can cause that mark.
     pub(crate) fn check_lasting_key(&self, node: &Node, proved: Option<ProvedKey>) -> Result<(), Refusal> {
         let bound = node.identity.lasting_key.map(|it| it.proved).filter(|bound| self.allows(node, *bound));
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
@@ -120,7 +122,8 @@ impl State {
         Err(Refusal::invalid("lasting key", problem))
     }
 
-    /// Decides whether the lasting key of a node that was just admitted stays bound to it.
+    /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
+    /// was copied, or is not allowed by the pool.
     pub(crate) fn bind_lasting_key(&mut self, id: &NodeId) {
         let Some((node, lasting)) = self.nodes.get(id).and_then(|node| Some((node, node.identity.lasting_key?))) else {
             return;
@@ -141,18 +144,18 @@ impl State {
         }
     }
 
-    /// Called when a node's agent has answered: a machine that waits with its lasting key is a
-    /// copy.
+    /// Marks a node's device key as copied if a pending machine also has it. Call this when the
+    /// node's agent has responded.
     pub(crate) fn notice_waiting_copy(&mut self, id: &NodeId) {
         let Some(lasting) = self.nodes.get(id).and_then(|node| node.identity.lasting_key) else { return };
-        // One that is being probed may be this machine before its last boot.
+        // A pending entry that is being probed may be this same machine before its last boot.
         let copy = self.waiting_with(&lasting.proved.key).find(|machine| machine.probed_ms.is_none());
         if let Some(copy) = copy.map(|machine| machine.id.clone()) {
             self.note_copy(id, &format!("machine {copy} has proved it while this one runs"));
         }
     }
 
-    /// Records that a node's lasting key is in a second machine, and warns once.
+    /// Records that a second machine has a node's device key, and warns once.
     pub(crate) fn note_copy(&mut self, id: &NodeId, evidence: &str) {
         let lasting = self.nodes.get_mut(id).and_then(|node| node.identity.lasting_key.as_mut());
         let Some(lasting) = lasting.filter(|lasting| !lasting.copied) else { return };
@@ -173,7 +176,8 @@ impl State {
 }
 
 impl Node {
-    /// It has come back, and kubeadm still finds its Node from before the reboot Ready.
+    /// Checks whether the node has re-enrolled and kubeadm still sees its Node from before the
+    /// reboot as Ready.
     pub(crate) fn waits_for_old_node(&self) -> bool {
         self.is_returning() && self.failure.as_ref().is_some_and(|failure| failure.count == 0)
     }

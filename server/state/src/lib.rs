@@ -1,13 +1,18 @@
-//! The replicated truth of Muster: what every server knows, and the only ways in which it changes.
+//! Muster's replicated state machine: the records that every server holds, and the commands that
+//! change them.
 //!
-//! Equal history gives equal bytes. There is no clock, no randomness and no I/O here (`Cargo.toml`
-//! makes them impossible): time and ids are stamped by whoever proposes a command. A refusal is a
-//! reply, not an error.
+//! [`State`] holds the fleet's clusters, nodes, tokens, servers and users; the record types are in
+//! [`record`]. Each Raft log entry carries a [`Command`] in a [`CommandEnvelope`]. [`State::apply`]
+//! executes it and returns a [`Reply`] or a [`Refusal`], together with the [`Change`]s that
+//! watchers must be notified of. A refusal is a normal, replicated result and leaves the records
+//! unchanged.
 //!
-//! `clippy.toml` here forbids what would differ between replicas.
+//! The state machine is deterministic: the same log produces the same bytes on every replica. This
+//! crate therefore uses no clock, randomness or I/O. The proposer supplies timestamps and IDs, and
+//! `Cargo.toml` and `clippy.toml` exclude APIs that could differ between replicas.
 //!
-//! Reading order: [`State`] and its `apply`, then [`command`] (one command per file), then
-//! [`record`]. [`version`] is for whoever changes one of these.
+//! Start with [`State::apply`], then read [`command`] (one command per file) and [`record`]. Read
+//! [`version`] before changing a command or a record.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "a new variant must be thought about everywhere")]
@@ -83,7 +88,7 @@ pub use snapshot::SnapshotError;
 pub use state::{Applied, Change, Stamp, State};
 pub use twins::{Likeness, Twin};
 
-/// For fields that are not stored until they are used.
+/// Checks whether a value is its type's default, so that serde can omit unused fields.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

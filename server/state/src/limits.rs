@@ -1,203 +1,209 @@
-//! Every bound of the replicated state, with its reason.
+//! The limits and timeouts of the replicated state, with their rationale.
 
 use std::net::{IpAddr, Ipv6Addr};
 
-// Bounds of what machines tell stand beside its form.
+// The limits on what machines report are defined next to the report types.
 pub use muster_cluster::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 pub use muster_cluster::facts::FACTS_MAX;
 
-/// The largest state that a snapshot can hold, in bytes. Above half of it, commands that add
-/// records are refused; above a quarter, unknown machines are. Everything that is limited only by
-/// count fits into the rest.
+/// The maximum size of the state in a snapshot, in bytes. Above half of this, commands that add
+/// records are rejected; above a quarter, unknown machines are. Everything that is limited only by
+/// count fits into the remainder.
 pub const STATE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// A state that is too large for a command is measured again after this time, since something may
-/// have been removed. Measuring a quarter of a gigabyte takes a third of a second.
+/// The interval at which a state that is too large for a command is measured again, in case it has
+/// shrunk. Measuring 250 MB takes about 0.3 s.
 pub const WEIGHED_AGAIN_MS: u64 = 10 * 1000;
-/// Machines that wait for an operator, in all. A flood of unknown machines must not fill the state;
-/// ten thousand machines that boot at once still fit.
+/// The maximum number of machines pending approval. A flood of unknown machines must not fill the
+/// state, but 10,000 machines that boot at once still fit.
 pub const PENDING_MAX: usize = 10_000;
-/// Machines that wait for an operator, per remote network: see [`network`]. A rack may stand behind
-/// one address.
+/// The maximum number of machines pending approval per source network (see [`network`]). A whole
+/// rack may be behind one address.
 pub const PENDING_PER_ADDRESS_MAX: usize = 512;
-/// How long a node must be away before a machine that waits with its token takes its place: 2
-/// minutes. An agent that looks for another server pauses for 30 seconds at most.
+/// How long a node must be disconnected before a pending machine with its token replaces it: 2
+/// minutes. An agent that is switching servers backs off for at most 30 seconds.
 pub const NODE_AWAY_MS: u64 = 2 * 60 * 1000;
-/// How long a node must be away before its lasting key lets a machine in as it, if a server saw its
-/// stream end. An agent that was killed is started again after five seconds.
+/// How long a node must be disconnected before its device key re-admits a machine, if a server saw
+/// the stream end. A killed agent is restarted after 5 seconds.
 pub const RETURN_AFTER_MS: u64 = 10_000;
-/// The same if nobody saw its stream end: its agent may be looking for another server.
+/// How long a node must be disconnected before its device key re-admits a machine, if no server saw
+/// the stream end. The agent may be switching servers.
 pub const RETURN_UNSEEN_AFTER_MS: u64 = 60_000;
-/// Lasting keys that were seen in two machines, and are bound to no node again. Each was bound to a
-/// node once, so strangers add none.
+/// The maximum number of copied device keys that are remembered and never bound again. Each was
+/// once bound to a node, so unapproved clients cannot add any.
 pub const COPIED_LASTING_KEYS_KEPT: usize = 10_000;
-/// For this long after a worker came back, its own Node from before is no failure: 15 minutes. That
-/// Node counts as Ready until about a minute after the control plane is up.
+/// How long after a worker re-enrols a conflict with its own old Node does not count as a failure:
+/// 15 minutes. That Node stays Ready until about 1 minute after the control plane is up.
 pub const OLD_NODE_PATIENCE_MS: u64 = 15 * 60 * 1000;
-/// The pause between two joins meanwhile.
+/// The delay between join attempts while a worker waits for its old Node to become NotReady.
 pub const OLD_NODE_PAUSE_MS: u64 = 15_000;
-/// How long a machine has to answer a probe. An agent does so at once.
+/// How long a machine has to answer a liveness probe. A running agent answers immediately.
 pub const PROBE_MS: u64 = 5_000;
-/// How many earlier queue entries with the same marks are probed when a machine enrols. Each probe
-/// costs a log entry, and a whole series of boards may share one UUID.
+/// The maximum number of earlier queue entries with the same hardware identifiers that are probed
+/// when a machine enrols. Each probe costs a log entry, and a whole series of boards may share one
+/// UUID.
 pub const PROBED_TWINS_MAX: usize = 4;
-/// Entries of a full queue that are probed at one time.
+/// The maximum number of entries of a full approval queue that are probed at once.
 pub const PROBED_FOR_ROOM_MAX: usize = 32;
-/// An entry of a full queue is probed after it has been silent this long.
+/// How long an entry of a full approval queue must be silent before it is probed.
 pub const PROBED_FOR_ROOM_AFTER_MS: u64 = 20_000;
-/// Events per hour about machines that are not admitted. At this rate strangers need more than two
-/// days to push out all other events.
+/// The maximum number of events per hour about unapproved machines. At this rate, unapproved
+/// clients need more than 2 days to displace all other events.
 pub const QUEUE_EVENTS_MAX: u32 = 200;
-/// The latest removals that can be taken back; each keeps the whole record of its node.
+/// The number of most recent node removals that can be undone. Each keeps the node's full record.
 pub const UNDOABLE_REMOVALS_MAX: usize = 256;
-/// How long a machine may wait unseen before its entry is dropped: 7 days.
+/// How long a pending machine may go unseen before its queue entry is dropped: 7 days.
 pub const PENDING_TTL_MS: u64 = 7 * 24 * 3600 * 1000;
-/// How long a denial is remembered: 30 days. Until then the key gets the same answer; after that it
-/// may queue again.
+/// How long a denial is kept: 30 days. Until then the key is rejected; afterwards it may enrol
+/// again.
 pub const DENIED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
-/// Machines that were removed or denied and do not come back by a token of a pool; the oldest are
-/// forgotten. About 500 bytes each.
+/// The maximum number of removed or denied machines that are remembered, so that pool tokens do not
+/// admit them again. The oldest are dropped. Each takes about 500 bytes.
 pub const REMOVED_NODES_KEPT: usize = 10_000;
-/// Past node names that a cluster remembers, usually 20 bytes each. With one more, every claimed
-/// name in that cluster needs a person's answer.
+/// The maximum number of past node names kept per cluster, usually 20 bytes each. Beyond this,
+/// every name that a machine claims in that cluster needs a user's approval.
 pub const PAST_NAMES_MAX: usize = 20_000;
-/// Clusters of a fleet.
+/// The maximum number of clusters in a fleet.
 pub const CLUSTERS_MAX: usize = 1_000;
-/// Pools of a cluster.
+/// The maximum number of pools in a cluster.
 pub const POOLS_MAX: usize = 64;
-/// Named nodes of a pool.
+/// The maximum number of named nodes in a pool.
 pub const NAMED_NODES_MAX: usize = 5_000;
-/// Enrolment tokens in all, spent and revoked ones included until they are swept.
+/// The maximum number of enrolment tokens, including spent and revoked ones that have not been
+/// swept.
 pub const ENROLMENT_TOKENS_MAX: usize = 50_000;
-/// An enrolment token that is spent, revoked or expired is forgotten after this: 30 days, so that
-/// "used twice" and "expired" can be told apart for as long as anybody asks.
+/// How long an enrolment token is kept after its expiry: 30 days. During that time, errors can
+/// distinguish a spent token from an expired one.
 pub const ENROLMENT_TOKEN_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
-/// Machines one enrolment token may admit: each use is remembered, so that "by whom" can be
-/// answered.
+/// The maximum number of machines that one enrolment token may admit. Each use is recorded with its
+/// node.
 pub const TOKEN_USES_MAX: u32 = 100_000;
-/// Bootstrap tokens in all, deleted ones included until they are swept: one per node of the largest
-/// fleet, and as many again that are ending.
+/// The maximum number of bootstrap tokens, including deleted ones that have not been swept. This
+/// allows one per node of the largest fleet, and as many again that are being deleted.
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
-/// How many misuses of one enrolment token cause an event. Further ones are only counted, so that a
-/// thief can't push out other events.
+/// The maximum number of misuses of one token that cause an event. Further ones are only counted,
+/// so that an attacker cannot displace other events.
 pub const MISUSES_TOLD_MAX: u32 = 16;
-/// Events kept; older ones fall off. About 300 bytes each.
+/// The maximum number of events that are kept, about 300 bytes each. The oldest are dropped.
 pub const EVENTS_MAX: usize = 10_000;
-/// Audit records that the state keeps, about 300 bytes each. Servers write them to disk within
-/// seconds. A server that has missed older ones asks the others.
+/// The number of audit records kept in the state, about 300 bytes each. Servers write them to disk
+/// within seconds, and fetch older ones that they missed from their peers.
 pub const AUDIT_RECORDS_IN_STATE: usize = 16_384;
-/// Stored replies for retries.
+/// The maximum number of replies stored for retried requests.
 pub const REPLIES_MAX: usize = 10_000;
-/// How long a retry is recognised: an hour is far beyond any client's patience.
+/// How long a reply is stored for retried requests: 1 hour, far longer than any client timeout.
 pub const REPLY_KEPT_MS: u64 = 3600 * 1000;
-/// Phases remembered per node.
+/// The maximum number of phase transitions kept per node.
 pub const TIMELINE_MAX: usize = 128;
-/// Tasks and orders kept after they have ended, per node, for `muster job list`.
+/// The number of finished jobs kept per node, for `muster job list`.
 pub const ENDED_JOBS_KEPT: usize = 16;
-/// Orders of one node that have not ended. Its agent does one at a time.
+/// The maximum number of unfinished user-requested jobs per node. The agent runs one at a time.
 pub const OPEN_ORDERS_MAX: usize = 8;
-/// An order that has not begun is cancelled when its machine has been away for this long: 1 hour.
-/// A machine that comes back next week must not do what was meant for today. Permits have no such
-/// limit: silence never passes one on.
+/// How long a node may be disconnected before its user-requested jobs that have not started are
+/// cancelled: 1 hour. A machine that returns next week must not run stale jobs. Permits have no
+/// such timeout.
 pub const ORDER_PATIENCE_MS: u64 = 3600 * 1000;
-/// Nodes in one change of labels and taints.
+/// The maximum number of Nodes in one update of labels and taints.
 pub const RELABELLED_MAX: usize = 16;
-/// Nodes that one round drains, and that it uncordons.
+/// The maximum number of Nodes that one drain round drains, and likewise uncordons.
 pub const ROUND_NODES_MAX: usize = 50;
-/// Versions of one upgrade: a diskless machine takes only the last, and a kubelet may be three
-/// minor versions behind.
+/// The maximum number of versions in one upgrade. A diskless machine installs only the last, and a
+/// kubelet may be at most 3 minor versions behind.
 pub const RELEASES_MAX: usize = 3;
-/// Nodes that one condition names.
+/// The maximum number of nodes that one condition lists.
 pub const CONDITION_NODES_MAX: usize = 16;
-/// Tokens in one command.
+/// The maximum number of tokens in one command.
 pub const COMMAND_TOKENS_MAX: usize = 500;
-/// Events per minute about certificate requests without a machine's token. Kubelets and strangers
-/// can ask without limit, and must not push out all other events.
+/// The maximum number of events per minute about CSRs that were not made with a node's token.
+/// Kubelets and unapproved clients can submit CSRs without limit, and must not displace all other
+/// events.
 pub const REQUESTS_TOLD_MAX: u32 = 60;
-/// Longest certificate request, bytes: an RSA-4096 one is 1.7 KiB.
+/// The maximum size of a PKCS#10 request, in bytes. One for an RSA-4096 key is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
-/// Longest caller or id of a request, bytes: a SPIFFE id or a UUID.
+/// The maximum length of a request's caller (a SPIFFE ID) or ID (a UUID), in bytes.
 pub const REQUEST_TEXT_MAX: usize = 512;
-/// Operators, with those who were revoked.
+/// The maximum number of users, including revoked ones.
 pub const OPERATORS_MAX: usize = 4_096;
-/// Servers of a fleet, including those that wait for approval.
+/// The maximum number of servers in a fleet, including those pending approval.
 pub const SERVERS_MAX: usize = 64;
-/// Servers that vote. Each one slows every command down, and nobody needs to survive more than
-/// three failures at once.
+/// The maximum number of voters. Each voter slows down every command, and 7 already tolerate 3
+/// simultaneous failures.
 pub const VOTERS_MAX: usize = 7;
-/// Servers that wait for an operator. Each cost a token that an operator made.
+/// The maximum number of servers pending approval. Each needs a token that a user created.
 pub const PENDING_SERVERS_MAX: usize = 16;
-/// Removed servers that are remembered, so that one that comes back is told so; the oldest are
-/// forgotten. Their numbers are never used again all the same.
+/// The number of removed servers that are remembered, so that a returning one gets a specific
+/// error. The oldest are dropped, but their IDs are never reused.
 pub const REMOVED_SERVERS_KEPT: usize = 256;
-/// Server tokens, spent and expired ones included until they are swept.
+/// The maximum number of server tokens, including spent and expired ones that have not been swept.
 pub const SERVER_TOKENS_MAX: usize = 256;
-/// URLs of one listener of a server.
+/// The maximum number of URLs per server listener.
 pub const SERVER_URLS_MAX: usize = 16;
-/// An X25519 public key, bytes.
+/// The length of an X25519 public key, in bytes.
 pub const SEALING_KEY_BYTES: usize = 32;
-/// A data key, wrapped or sealed, bytes: about 100 in each form.
+/// The maximum size of a wrapped or sealed data key, in bytes. Either form takes about 100.
 pub const DATA_KEY_COPY_MAX: usize = 512;
-/// Data key epochs whose keys are kept. Each removed server or rotation adds one, until its secrets
-/// are re-encrypted.
+/// The maximum number of data key epochs that are kept. Each server removal or rotation adds one
+/// until the secrets are re-encrypted.
 pub const EPOCHS_MAX: usize = 256;
-/// How often a join is tried before an operator is asked.
+/// The maximum number of join attempts before a user must intervene.
 pub const ATTEMPTS_MAX: u32 = 5;
-/// Kubelet certificates per join attempt. An agent needs another only if it crashed before it had
-/// written the last one.
+/// The maximum number of kubelet certificates per join attempt. An agent needs another only if it
+/// crashed before writing the previous one.
 pub const KUBELET_CERTIFICATES_MAX: usize = 3;
 
-/// Log windows whose comparison between voters is kept, so that a voter several windows behind can
-/// still check itself.
+/// The number of log windows whose state hashes are kept, so that a voter several windows behind
+/// can still verify itself.
 pub const COMPARISONS_KEPT: usize = 8;
 
-/// Secrets re-encrypted in one command. An RSA-4096 CA key takes 4.5 KiB in it, and other commands
-/// must get their turn.
+/// The maximum number of secrets re-encrypted in one command, so that it does not delay other
+/// commands. An RSA-4096 CA key takes 4.5 KiB.
 pub const RESEALED_MAX: usize = 32;
 
-/// Node observations in one command, about 300 bytes each.
+/// The maximum number of Node observations in one command, about 300 bytes each.
 pub const OBSERVED_MAX: usize = 500;
 
-/// Names, groups, usages and the like in one certificate request of a cluster: a kubelet with ten
-/// addresses has a third of it.
+/// The maximum number of names, groups, usages and similar strings in one CSR. A kubelet with 10
+/// addresses uses a third of this.
 pub const CSR_TEXTS_MAX: usize = 64;
 
-/// Members of one etcd: nine is the most anybody runs.
+/// The maximum number of members of one etcd cluster. Real clusters have at most 9.
 pub const ETCD_MEMBERS_MAX: usize = 64;
 
-/// URLs of one member of etcd.
+/// The maximum number of peer URLs per etcd member.
 pub const ETCD_URLS_MAX: usize = 8;
 
-/// Addresses of a machine at which its etcd may listen: the one it advertises is among the first.
+/// The maximum number of a machine's addresses that are recorded as possible etcd addresses. The
+/// advertised address is among the first.
 pub const ETCD_ADDRESSES_MAX: usize = 64;
 
-/// Certificate requests remembered per bootstrap token, and for a node's serving certificate.
+/// The number of CSRs kept per bootstrap token, and per node for its serving certificate.
 pub const REQUESTS_KEPT: usize = 4;
-/// How long the token of a held request stays valid after its machine has reported that its kubelet
-/// starts, in milliseconds. A kubelet asks within a second or two, and opens its watch a moment
-/// later.
+/// How long the token of a held CSR stays valid after the machine reports that its kubelet is
+/// starting, in milliseconds. A kubelet submits its CSR within 1 or 2 seconds, and opens its watch
+/// a moment later.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
 /// How long a bootstrap token may still work after its Secret is deleted, in milliseconds. API
-/// servers cache a token for ten seconds (kube-apiserver,
-/// `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`). Three more are allowed
-/// for the watch that tells them of the deletion.
+/// servers cache a token for 10 seconds (kube-apiserver,
+/// `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`). Another 3 seconds allow
+/// for the watch that delivers the deletion.
 pub const TOKEN_FORGOTTEN_MS: u64 = 13_000;
 
-/// `kubeadm-certs` lives two hours; uploaded again well before, while control planes wait or join.
-/// Milliseconds.
+/// The age at which `kubeadm-certs` is uploaded again while control planes are waiting or joining,
+/// in milliseconds. The Secret expires after 2 hours.
 pub const CERTIFICATES_FRESH_MS: u64 = 90 * 60 * 1000;
 
-/// A kubeconfig with one server and one user, sealed, bytes: with a bundle of authorities and an
-/// RSA-4096 key it has 20 KiB.
+/// The maximum size of a sealed kubeconfig with one server and one user, in bytes. With a CA bundle
+/// and an RSA-4096 key it takes 20 KiB.
 pub const CREDENTIALS_MAX: usize = 64 * 1024;
-/// Files in the manifests of one cluster. Their names are in its record.
+/// The maximum number of manifest files per cluster. Their names are stored in the cluster's
+/// record.
 pub const MANIFEST_FILES_MAX: usize = 64;
 
-/// The slowest join by kubeadm's own limits takes 23 minutes: a token that somebody needs is
-/// renewed when it has less than this.
+/// The remaining lifetime below which a needed bootstrap token is renewed, in milliseconds. The
+/// slowest join that kubeadm's timeouts allow takes 23 minutes.
 pub const JOIN_TAKES_MS: u64 = 25 * 60 * 1000;
 
-/// The unit of per-address limits: an IPv4 address, or the /64 of an IPv6 address, since the owner
-/// of one address has the whole /64.
+/// Returns the network to which per-address limits apply: the IPv4 address itself, or the /64 of an
+/// IPv6 address, because one owner usually has the whole /64.
 pub fn network(from: IpAddr) -> IpAddr {
     match from.to_canonical() {
         IpAddr::V6(address) => {
@@ -208,7 +214,7 @@ pub fn network(from: IpAddr) -> IpAddr {
     }
 }
 
-/// Cuts text from outside to [`TEXT_MAX`] bytes at a character boundary.
+/// Truncates untrusted text to [`TEXT_MAX`] bytes, at a character boundary.
 pub fn clip(text: &str) -> String {
     clip_to(text, TEXT_MAX)
 }
@@ -218,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_has_one_ipv6_address_has_its_network() {
+    fn ipv6_address_counts_as_its_64_bit_prefix() {
         for (from, counted) in
             [("192.0.2.7", "192.0.2.7"), ("::ffff:192.0.2.7", "192.0.2.7"), ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2::")]
         {
@@ -227,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_cut_between_characters() {
+    fn text_is_truncated_at_character_boundary() {
         assert_eq!(clip_to("aé", 2), "a");
         assert_eq!(clip_to("aé", 3), "aé");
         assert_eq!(clip(&"é".repeat(TEXT_MAX)).len(), TEXT_MAX);

@@ -1,5 +1,5 @@
-//! What operators have created that outlives their revocation. It is recorded in one place as
-//! commands are applied, and queried when an operator is revoked.
+//! Tracks the credentials and accounts that each user has created, which stay valid after the user
+//! is revoked. They are recorded as commands are applied, and queried when a user is revoked.
 
 use std::collections::BTreeSet;
 
@@ -8,24 +8,24 @@ use crate::{
     record::{BootstrapToken, BootstrapTokenState, Made, TokenStanding},
 };
 
-/// Something that an operator created and that is still valid.
+/// A credential or account that a user created and that is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grant {
-    /// An operator who is not revoked.
+    /// A user who is not revoked.
     Operator(String),
-    /// A token that lets machines in.
+    /// An enrolment token.
     Token(TokenId),
-    /// A token with which a server may ask to join.
+    /// A token with which a server can request to join.
     ServerToken(TokenId),
-    /// The token of a join line that works, or will.
+    /// The bootstrap token of a join command that is, or will become, valid.
     JoinLine(TokenId),
-    /// A member of the fleet.
+    /// A server that is a member of the fleet.
     Server(u64),
-    /// This many backups, each with all keys of its time.
+    /// A number of backups, each containing all keys that existed at the time.
     Backups(u64),
 }
 
-/// The operator behind a command, and what it makes if it succeeds.
+/// Returns the user who issued a command, and what the command creates if it succeeds.
 #[expect(clippy::wildcard_enum_match_arm, reason = "most commands hand nothing out; the audit log has a row for each")]
 pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String, Made)> {
     let token = |id: &TokenId| Made { tokens: [id.clone()].into(), ..Made::default() };
@@ -43,7 +43,7 @@ pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String
         Command::AddOperator(it) => (&request?.caller, Made { operators: [it.name.clone()].into(), ..Made::default() }),
         Command::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
         Command::ReleaseBackup(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
-        // An export has the keys of one cluster, as a backup has those of all.
+        // An exported etcd snapshot contains one cluster's keys, so it counts as a backup.
         Command::ReleaseSnapshot(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
         _ => return None,
     };
@@ -61,7 +61,7 @@ impl State {
         made.backups = made.backups.saturating_add(new.backups);
     }
 
-    /// Forgets the creators of tokens and servers that no longer exist.
+    /// Removes tokens and servers that no longer exist from their creators' records.
     pub(crate) fn forget_made(&mut self) {
         let mut operators = std::mem::take(&mut self.operators);
         for operator in operators.values_mut() {
@@ -71,9 +71,9 @@ impl State {
         self.operators = operators;
     }
 
-    /// Everything still valid that `name` created, directly or through operators that it added
-    /// (revoked or not), each with its creator. `asker` and its creations are left out, unless it
-    /// is `name` itself.
+    /// Returns everything still valid that `name` created, directly or through users that it added
+    /// (revoked or not), each with its creator. `asker` and its creations are excluded, unless
+    /// `asker` is `name`.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
         while let Some(maker) = open.pop() {
@@ -92,9 +92,9 @@ impl State {
         found
     }
 
-    /// The certificates for clusters' APIs that still work, of `name` and of the revoked operators
-    /// that it added, directly or not. Each with its operator, its cluster, and its end in
-    /// milliseconds since 1970.
+    /// Returns the unexpired cluster API certificates of `name` and of the revoked users that it
+    /// added, directly or indirectly. Each entry holds the user, the cluster and the expiry in Unix
+    /// milliseconds.
     pub fn live_certificates<'a>(&'a self, name: &'a str, now_ms: u64) -> Vec<(&'a str, &'a ClusterId, u64)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name]), vec![name], Vec::new());
         while let Some(holder) = open.pop() {

@@ -1,11 +1,15 @@
-//! Upgrades of Kubernetes, drains and reboots (docs/upgrade-kubernetes.md, docs/maintenance.md).
+//! Kubernetes upgrades, drains and reboots (docs/upgrade-kubernetes.md, docs/maintenance.md).
 //!
-//! In reading order: [`record::maintenance`](crate::record::maintenance), `view`, `planner`, then
-//! `observe`, which makes the view of a cluster. The command `AdvanceMaintenance` makes the
-//! planner's moves, and `reports` takes the results of jobs, drains and surveys.
+//! A *turn* is the period in which one node is cordoned for maintenance. A *round* is one pass in
+//! which the leader cordons, drains and uncordons Nodes. A *survey* is one inspection of the
+//! cluster and its etcd.
 //!
-//! The planner runs when that command is applied, so no budget rests on an earlier state. A change
-//! of its rules therefore needs a new version of the state.
+//! Start with [`record::maintenance`](crate::record::maintenance), then read `view`, `planner` and
+//! `observe`, which builds the planner's view of a cluster. The `AdvanceMaintenance` command
+//! applies the planner's moves, and `reports` records the results of jobs, rounds and surveys.
+//!
+//! The planner runs when that command is applied, so budgets are never checked against stale state.
+//! Changing its rules therefore requires a new state version.
 
 mod observe;
 mod planner;
@@ -29,7 +33,7 @@ use crate::{
     },
 };
 
-/// The kinds of jobs that a machine's agent must know.
+/// The kinds of jobs that an agent must support to take part in maintenance.
 pub const KINDS: [JobKind; 5] = [
     JobKind::FetchPrograms,
     JobKind::UpgradeEtcd,
@@ -38,27 +42,28 @@ pub const KINDS: [JobKind; 5] = [
     JobKind::Reboot,
 ];
 
-/// A drain that takes longer is slow: it is told of, and another machine may be its pool's first.
+/// The duration after which a drain counts as slow. A slow drain causes an event, and lets another
+/// machine become the first of its pool to upgrade.
 pub(crate) const SLOW_MS: u64 = 30_000;
-/// The pause between two rounds for a Node whose step has just begun.
+/// The interval between drain rounds for a Node whose step has just begun.
 const QUICK_PAUSE_MS: u64 = 500;
-/// The shortest and the longest pause between two questions that wait for the same thing.
+/// The minimum and maximum interval between polls during a long wait.
 const PAUSE_MS: (u64, u64) = (5_000, 60_000);
-/// After so many failed snapshots in a row, a person has to look.
+/// The number of consecutive failed etcd snapshots after which a user must intervene.
 const SNAPSHOT_FAILURES_MAX: u32 = 3;
 
-/// A cluster as the planner sees it, and what it plans.
+/// The planner's view of a cluster, and the resulting plan.
 pub struct Outlook<'a> {
-    /// The cluster's nodes by name, as the view has them.
+    /// The cluster's nodes sorted by name, in the same order as in the view.
     pub nodes: Vec<&'a Node>,
-    /// What the planner was given.
+    /// The planner's input.
     pub view: View,
-    /// Its answer. A round or a survey is in it only if it is due now.
+    /// The planner's output. It requests a drain round or a survey only if one is due now.
     pub plan: Plan,
 }
 
 impl Outlook<'_> {
-    /// The reason that does not end without a person, if there is one.
+    /// Returns the wait reason that needs a user's intervention, if there is one.
     pub fn stop(&self, cluster: &Cluster) -> Option<Wait> {
         let snapshots = &cluster.snapshots;
         let snapshots_fail =
@@ -70,31 +75,33 @@ impl Outlook<'_> {
         self.plan.waits.iter().copied().find(stops)
     }
 
-    /// Whether it waits for something that should happen soon, and not for an operator's time.
+    /// Checks whether progress is expected soon, as opposed to waiting for a resume or for the
+    /// maintenance hours.
     pub fn should_move(&self) -> bool {
         self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Hours | Wait::Round))
     }
 }
 
 impl Node {
-    /// Its open job of an upgrade or a reboot.
+    /// Returns the node's open upgrade or reboot job, if any.
     pub fn maintenance_job(&self) -> Option<&Job> {
         self.open_jobs().find(|job| job.is_maintenance())
     }
 
-    /// Whether it has such a job, or is about to get one.
+    /// Checks whether the node has, or is about to get, an upgrade or reboot job.
     pub(crate) fn is_in_maintenance(&self) -> bool {
         let has_work = |turn: &Turn| turn.step == Step::Drained || turn.is_at_work();
         self.maintenance.turn.as_ref().is_some_and(has_work) || self.maintenance_job().is_some()
     }
 
-    /// Why a control plane without an open job still can't be relied on after its maintenance.
+    /// Returns why a control plane without an open job still counts as down after its maintenance,
+    /// if it does.
     pub(crate) fn why_not_back(&self) -> Option<String> {
         let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
         Some(format!("its {} is not over", turn.purpose))
     }
 
-    /// Why its agent can't be given a job of an upgrade or a reboot.
+    /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.
     pub fn why_unable(&self) -> Option<&'static str> {
         if !self.has_joined() {
             return Some("it has not joined yet");
@@ -102,8 +109,9 @@ impl Node {
         KINDS.iter().find_map(|kind| crate::control_plane_permit::why_unable(self, *kind))
     }
 
-    /// Whether it runs that version or a later one. Its report tells only what is on its disk, and
-    /// somebody may have installed that ahead. So what its Node has said counts too.
+    /// Checks whether the node runs `version` or later. The preflight report shows only what is
+    /// installed, which may be newer than what runs, so the version in the Node object is checked
+    /// too.
     pub fn runs_at_least(&self, version: Option<Numbers>) -> bool {
         let Some(report) = &self.preflight else { return false };
         let is_on_disk = Numbers::of(&report.kubelet_version).is_some_and(|own| Some(own) >= version);
@@ -118,13 +126,14 @@ impl Node {
             && (!self.is_control_plane() || is_no_older(Numbers::of(&report.api_server_version)))
     }
 
-    /// Whether it takes a new version by a reboot: a worker without a disk. A control plane would
-    /// lose its member of etcd, and is upgraded in place.
+    /// Checks whether the node is upgraded by rebooting into a new image, which applies to diskless
+    /// workers. A diskless control plane would lose its etcd member, so it is upgraded in place.
     pub fn boots_its_version(&self) -> bool {
         self.facts.ephemeral_state && !self.is_control_plane()
     }
 
-    /// While it is told to reboot: until when its agent is expected to be away at most.
+    /// Returns the deadline by which the agent of a rebooting node should reconnect, in Unix
+    /// milliseconds. Returns `None` if the node is not rebooting.
     pub fn back_by_ms(&self) -> Option<u64> {
         let own = &self.maintenance;
         let reboots = own.turn.as_ref().is_some_and(|turn| turn.is_at_work() && turn.boot_id.is_some());
@@ -147,19 +156,20 @@ impl Turn {
     }
 }
 
-/// The pause before the next round, after a wait of that length. It grows, since each question
-/// lists all Nodes and goes through the log.
+/// Returns the interval before the next poll, after waiting for `waited_ms`. The interval grows,
+/// because each poll lists all Nodes and adds a log entry.
 fn pause_ms(waited_ms: u64) -> u64 {
     if waited_ms < SLOW_MS { QUICK_PAUSE_MS } else { (waited_ms / 30).clamp(PAUSE_MS.0, PAUSE_MS.1) }
 }
 
 impl Cluster {
-    /// Its last survey, if that was asked for at this time or later.
+    /// Returns the cluster's last survey, if it started at or after `from_ms`.
     pub fn survey_since(&self, from_ms: u64) -> Option<Survey> {
         (self.maintenance.survey_ms >= from_ms).then(|| serde_json::from_str(&self.maintenance.survey).ok()).flatten()
     }
 
-    /// Whether its etcd can go to the version that is worked on; `None` while that is not known.
+    /// Returns whether the cluster's etcd is compatible with the current upgrade version, or `None`
+    /// while that is unknown.
     pub fn etcd_verdict(&self) -> Option<EtcdVerdict> {
         let upgrade = self.maintenance.running()?;
         if self.spec.has_external_etcd() {
@@ -170,7 +180,8 @@ impl Cluster {
 }
 
 impl State {
-    /// What the cluster's maintenance does next, and what it waits for; `None` if it has none.
+    /// Plans the cluster's maintenance: the next moves and the reasons for waiting. Returns `None`
+    /// if no maintenance is pending.
     pub fn outlook<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<Outlook<'a>> {
         let reboots = cluster.spec.pools.iter().any(|pool| pool.reboot == Reboot::WhenRequired);
         let pool_of = |node: &Node| cluster.spec.pool(&node.placement()?.pool);
@@ -199,7 +210,8 @@ impl State {
         Some(Outlook { nodes, view, plan })
     }
 
-    /// Whether a node can go on with the turn of the record that it has replaced.
+    /// Checks whether a node can take over the maintenance turn of a removed node with the same
+    /// name.
     pub fn has_turn_to_pass_on(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }

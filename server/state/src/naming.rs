@@ -1,8 +1,8 @@
-//! Node names that come from a machine's claims (docs/names.md).
+//! Derives node names from the facts that a machine claims (docs/names.md).
 //!
-//! Whoever has a node's name has its Secrets and volumes. So a claim becomes a name without a
-//! person's answer only if the pool has `names:`, and the name is sure to be nobody else's. Where
-//! the state can't know that, the claim does not count.
+//! A machine with a node's name gets access to that node's Secrets and volumes. A claimed name is
+//! therefore assigned without a user's approval only if the pool has `names:` and the name is known
+//! never to have belonged to another node.
 
 use muster_cluster::naming::{HOSTNAME, NamePattern};
 
@@ -13,27 +13,28 @@ use crate::{
     record::{Admission, Cluster, Node, Origin, Pool, Standing, TokenStanding},
 };
 
-/// What becomes of the name that a machine claims.
+/// The decision on a node name that a machine claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClaimedName {
-    /// The pool's `names:` gives it.
+    /// The name is assigned automatically by the pool's `names:` pattern.
     Given(NodeName),
-    /// Only a person can give it. The sentence says why; it is empty if the pool has no `names:`.
+    /// The name needs a user's approval. The text gives the reason, and may be empty if the pool
+    /// has no `names:`.
     Offered(NodeName, String),
-    /// It is not offered, and why, as a sentence.
+    /// The name cannot be used, for the given reason.
     Refused(String),
 }
 
 impl ClaimedName {
-    /// The name, if no person has to answer for it.
+    /// Returns the name if it can be assigned without a user's approval.
     pub(crate) fn given(self) -> Option<NodeName> {
         if let Self::Given(name) = self { Some(name) } else { None }
     }
 }
 
 impl State {
-    /// The name that a machine with this key and these claims asks for in a pool. Without a pool,
-    /// or without its `names:`, that is its host name, which is then only offered.
+    /// Evaluates the name that a machine with this key and these facts claims in a pool. Without a
+    /// pool or a `names:` pattern, the name is the host name and always needs a user's approval.
     pub fn claimed_name(&self, cluster: &Cluster, pool: Option<&Pool>, key: &Digest, facts: &Facts) -> ClaimedName {
         let pattern = pool.map(|pool| pool.names.as_str()).filter(|names| !names.is_empty());
         let name = NamePattern::parse(pattern.unwrap_or(HOSTNAME)).and_then(|pattern| pattern.name(facts));
@@ -58,7 +59,8 @@ impl State {
         }
     }
 
-    /// Who has the name now, or is meant to get it: the end of a sentence.
+    /// Returns why the name is taken or reserved, as a phrase such as "is taken", or `None` if it
+    /// is free.
     fn whose_name(&self, cluster: &Cluster, name: &NodeName) -> Option<&'static str> {
         let is_for_token = || {
             let mut for_name = self.enrolment_tokens.values().filter(|it| it.node_name.as_ref() == Some(name));
@@ -75,7 +77,7 @@ impl State {
         }
     }
 
-    /// Why a name that seems to be free needs a person's answer all the same.
+    /// Returns why a name that appears to be free still needs a user's approval, if it does.
     fn doubt(&self, cluster: &Cluster, facts: &Facts) -> Option<String> {
         let near = cluster.spec.near_matches(facts);
         if let Some(near) = near.iter().find(|near| self.node_named(&cluster.id, &near.node.name).is_none()) {
@@ -89,8 +91,8 @@ impl State {
         }
     }
 
-    /// Why a machine waits although its token would let it in: it can't have the name that it
-    /// claims.
+    /// Returns why a machine with a valid token is still pending, if the cause is that it cannot
+    /// have the name that it claims.
     pub(crate) fn why_name_holds_back(&self, machine: &Node) -> Option<String> {
         let Standing::Pending { suggested: Some(to), .. } = &machine.standing else { return None };
         let cluster = self.clusters.get(&to.cluster).filter(|_| machine.enrolment_token.is_some())?;
@@ -104,7 +106,7 @@ impl State {
         }
     }
 
-    /// Notes that a name was given in a cluster, so that no claim gets it later.
+    /// Records that a name was used in a cluster, so that no machine can claim it later.
     pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
         let Some(cluster) = self.clusters.get_mut(cluster) else { return };
         let past = &mut cluster.past_names;

@@ -1,5 +1,5 @@
-//! A node's phase and its reason. This is a pure function of the records, so no command has to
-//! remember to set it.
+//! Derives a node's phase and status message. This is a pure function of the records, so commands
+//! never set the phase themselves.
 
 use muster_cluster::claim;
 
@@ -10,8 +10,8 @@ use crate::{
     record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
 };
 
-/// The findings by which an agent reports that a joined machine is no longer a member: it was
-/// reset, or its kubelet can't start.
+/// The findings by which an agent reports that a joined machine is no longer a cluster member: it
+/// was reset, or its kubelet cannot start.
 const NO_MEMBER: [&str; 2] = ["WasReset", "KubeletCertificate"];
 
 fn advice_for_locked(id: &NodeId) -> String {
@@ -22,8 +22,8 @@ fn advice_for_denied(id: &NodeId) -> String {
     format!("if that was a mistake, `muster node remove {id}` lets it ask again")
 }
 
-/// The text of the event for a node that has entered its phase. The reason of a lock or a denial is
-/// left out, because it has an event of its own.
+/// Returns the event message for a node that has entered a new phase. The reason for a lock or a
+/// denial is omitted, because it has its own event.
 pub(crate) fn event_text(node: &Node) -> String {
     let message = if node.phase == Phase::Locked {
         &advice_for_locked(&node.id)
@@ -36,7 +36,7 @@ pub(crate) fn event_text(node: &Node) -> String {
 }
 
 impl State {
-    /// The phase of a node and a sentence on what it waits for.
+    /// Returns a node's phase, and a message that describes what the node is waiting for.
     pub fn phase_of(&self, node: &Node) -> (Phase, String) {
         let (phase, message) = self.judge(node);
         (phase, limits::clip(&message))
@@ -50,7 +50,8 @@ impl State {
             Standing::Denied(reason) => return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id))),
             Standing::Pending { conflict: Some(conflict), .. } => return (Phase::PendingApproval, conflict.clone()),
             Standing::Pending { .. } => {
-                // The machine reads this. Anybody can claim marks, so only its key gets the reason.
+                // The machine can read this message. Any client can claim hardware identifiers, so
+                // reveal the reason only to the removed node's own key.
                 let was = self.removed_like(&node.identity.key, &node.facts);
                 let was = was.filter(|was| was.keys.contains(&node.identity.key));
                 let was =
@@ -100,7 +101,7 @@ impl State {
     }
 
     fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, String) {
-        // A step that runs is shown as running, even if an operator gave its permit away meanwhile.
+        // Show a running step as running, even if a user has since released its permit.
         if step.state == JobState::Waiting && !self.may_run(node, step.kind) {
             return match step.kind.permit() {
                 Some(PermitKind::Init) => (Phase::WaitingForInit, self.permit_holder(cluster, PermitKind::Init)),
@@ -174,7 +175,8 @@ impl State {
         (Phase::WaitingForToken, message)
     }
 
-    /// Returns the message for a node whose cluster Muster created and has lost all control planes.
+    /// Returns the message for a node whose cluster was created by Muster and has lost all its
+    /// control planes.
     fn without_control_planes(&self, id: &ClusterId) -> Option<String> {
         let has_begun = self.control_planes(id).any(|node| node.attempt > 0);
         let is_gone = |cluster: &&Cluster| cluster.origin == Origin::Created && !has_begun;
@@ -193,12 +195,12 @@ impl State {
     }
 }
 
-/// The phase of a node that joined, if its agent reports that its kubelet does not run.
+/// Returns the phase of a joined node whose agent reports that the kubelet is not running.
 fn without_kubelet(node: &Node) -> Option<(Phase, String)> {
     node.lacks_kubelet().then(|| (Phase::WaitingForNodeReady, "its agent runs, and its kubelet does not answer".into()))
 }
 
-/// The phase that a node is in while this step runs.
+/// Returns the phase that a node is in while this step runs.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are no steps, and change no phase")]
 fn phase_during(step: JobKind) -> Phase {
     match step {
@@ -211,15 +213,16 @@ fn phase_during(step: JobKind) -> Phase {
     }
 }
 
-/// The phase of a node that joined, if its agent reports that the join is gone or broken.
+/// Returns the phase of a joined node whose agent reports that the machine is no longer a cluster
+/// member.
 pub(crate) fn is_no_member(node: &Node) -> Option<(Phase, String)> {
     let mut findings = node.preflight.iter().flat_map(|report| &report.findings);
     let found = findings.find(|finding| NO_MEMBER.contains(&finding.check.as_str()))?;
     Some((Phase::WaitingForNodeReady, claim::quote(&found.check, &found.message)))
 }
 
-/// The phase of a node that its agent reported as Ready. If the cluster's API says something about
-/// it, that wins.
+/// Returns the phase of a node that its agent reported as Ready. An observation from the cluster's
+/// API takes precedence.
 fn seen_by_api(node: &Node) -> (Phase, String) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
         None => (Phase::Ready, "joined and Ready".into()),

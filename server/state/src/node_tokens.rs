@@ -1,5 +1,5 @@
-//! Enrolment tokens for the nodes that a cluster file names. They are all in the command that
-//! applies the file, so either all are created or none.
+//! Enrolment tokens for the nodes that a cluster file names. They are part of the command that
+//! applies the file, so they are created atomically.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,33 +11,34 @@ use crate::{
     record::TokenStanding, state::Context,
 };
 
-/// Tokens for nodes of pools whose admission is `bound`. A node that has enrolled gets none.
+/// Enrolment tokens for the nodes of pools whose admission is `bound`. Nodes that have already
+/// enrolled get no token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeTokens {
-    /// At most one a node.
+    /// The tokens, at most one per node.
     pub tokens: Vec<NodeToken>,
-    /// Lifetime, milliseconds.
+    /// The lifetime of the tokens, in milliseconds.
     pub ttl_ms: u64,
-    /// Whether they replace the live tokens of these nodes. If not, the live ones stay and the new
-    /// ones are dropped.
+    /// Whether the tokens replace the live tokens of their nodes. Otherwise the live tokens are
+    /// kept and the new ones are dropped.
     pub replace: bool,
 }
 
-/// A token that admits one node, once. Only its creator knows the secret part.
+/// A single-use enrolment token for one node. Only its creator knows the secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeToken {
-    /// The node.
+    /// The name of the node.
     pub node: NodeName,
-    /// Public part.
+    /// The token's public ID.
     pub id: TokenId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the token's public key.
     pub key_sha256: Digest,
 }
 
 impl State {
-    /// The tokens that would each admit one node of a cluster now, by that node.
+    /// Returns a cluster's live enrolment tokens that are bound to a node, by node name.
     #[must_use]
     pub fn live_node_tokens(&self, cluster: &ClusterId, now_ms: u64) -> BTreeMap<NodeName, Vec<TokenId>> {
         let mut found = BTreeMap::<_, Vec<_>>::new();
@@ -49,7 +50,7 @@ impl State {
         found
     }
 
-    /// Refuses tokens that could not all be taken.
+    /// Checks that all of the given tokens can be stored.
     pub(crate) fn check_node_tokens(&self, spec: &ClusterSpec, given: &NodeTokens) -> Result<(), Refusal> {
         let mut seen = BTreeSet::new();
         for NodeToken { node, id, .. } in &given.tokens {
@@ -67,7 +68,7 @@ impl State {
         Ok(())
     }
 
-    /// Stores the tokens that are needed. They were checked before.
+    /// Stores the tokens that are needed. The caller must have validated them.
     pub(crate) fn take_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
         if given.tokens.is_empty() {
             return;

@@ -1,7 +1,7 @@
-//! Safety pauses: while a cluster's records or the clock are in doubt, Muster starts no reboot,
-//! renewal, upgrade, drift correction or `kubeadm init` in it (docs/maintenance.md).
+//! Safety pauses: while a cluster's records or the clock may be wrong, Muster starts no reboot,
+//! renewal, upgrade, drift correction or `kubeadm init` in that cluster (docs/maintenance.md).
 //!
-//! Joins, CSR approval and etcd snapshots continue: they disrupt nothing that runs.
+//! Joins, CSR approval and etcd snapshots continue, because they do not disrupt running workloads.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,11 +15,12 @@ use crate::{
 /// backdated by the same amount.
 pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
 
-/// Why Muster has paused a cluster by itself. `muster cluster resume` ends each of them.
+/// The reason why Muster has paused a cluster automatically. `muster cluster resume` ends any such
+/// pause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
 pub enum PauseReason {
-    /// The records say that `kubeadm init` has not run, but it may have. Ends when a control plane
-    /// is adopted or reports its successful init.
+    /// `kubeadm init` may have run although it is not recorded. The pause ends when a control plane
+    /// is adopted or reports a successful init.
     MayExist,
     /// The servers' data was rolled back.
     RolledBack,
@@ -43,7 +44,7 @@ impl PauseReason {
         }
     }
 
-    /// Names the work that is paused.
+    /// Describes the work that is paused.
     pub const fn effect(self) -> &'static str {
         match self {
             Self::MayExist => "kubeadm init is not run",
@@ -55,26 +56,26 @@ impl PauseReason {
 }
 
 impl Cluster {
-    /// Returns the most important reason for which Muster has paused it.
+    /// Returns the most important reason for which Muster has paused the cluster, if any.
     pub fn safety_pause(&self) -> Option<PauseReason> {
         self.maintenance.safety_pauses.first().copied()
     }
 
-    /// Checks whether it is paused for this reason.
+    /// Checks whether the cluster is paused for this reason.
     pub fn is_paused_for(&self, reason: PauseReason) -> bool {
         self.maintenance.safety_pauses.contains(&reason)
     }
 
-    /// Checks whether its spec and manifests may be older than what its user has applied. Pending
-    /// changes of labels, taints and manifests then wait too.
+    /// Checks whether the cluster's spec and manifests may be older than what a user last applied.
+    /// Pending changes to labels, taints and manifests are then held back too.
     pub fn may_be_outdated(&self) -> bool {
         self.is_paused_for(PauseReason::Restored) || self.is_paused_for(PauseReason::RolledBack)
     }
 }
 
 impl State {
-    /// Converts a time of the state to wall-clock time, both in Unix milliseconds. The state's time
-    /// never goes back, so it stays ahead after a wrong clock was corrected. Use the result for
+    /// Converts a state time to wall-clock time, both in Unix milliseconds. The state's time never
+    /// decreases, so it stays ahead after a wrong clock is corrected. Use the result for
     /// certificate dates and maintenance hours.
     pub const fn wall_ms(&self, state_ms: u64) -> u64 {
         state_ms.saturating_sub(self.clock_lead_ms)
@@ -117,19 +118,20 @@ impl State {
         }
     }
 
-    /// Holds `kubeadm init` back, if the cluster is still waiting for it.
+    /// Blocks `kubeadm init` with a safety pause, if the cluster is not initialised yet.
     pub(crate) fn pause_init(&mut self, id: &ClusterId) {
         if self.clusters.get(id).is_some_and(|cluster| !cluster.initialised && cluster.origin == Origin::Created) {
             self.pause(id, PauseReason::MayExist);
         }
     }
 
-    /// Updates the pauses that depend on a node's preflight report. `before` is its previous one.
+    /// Updates the pauses that depend on a node's preflight report. `before` is the previous
+    /// report.
     pub(crate) fn pause_on_report(&mut self, id: &NodeId, before: Option<&Preflight>) {
         let Some(node) = self.nodes.get(id) else { return };
         let (Some(place), Some(report)) = (node.placement(), &node.preflight) else { return };
         let cluster = place.cluster.clone();
-        // Only a change counts, so that a user's resume lasts.
+        // Only a change in the offset counts, so that a user's resume is not undone.
         let offset_ms = before.map_or(0, |before| before.clock_offset_ms);
         let has_jumped = node.is_control_plane() && offset_ms.abs_diff(report.clock_offset_ms) > CLOCK_TOLERANCE_MS;
         if report.joined && node.steps.is_empty() {
@@ -151,7 +153,7 @@ impl State {
     }
 
     /// Checks whether at least half of the connected control planes agree with the servers' clock.
-    /// `None` if none is connected. Workers are less trusted, and have no say.
+    /// Returns `None` if none is connected. Workers are less trusted and are ignored.
     fn clocks_agree(&self, cluster: &ClusterId) -> Option<bool> {
         let reports =
             self.joined_control_planes(cluster).filter(|node| node.attached.is_some()).flat_map(|node| &node.preflight);
@@ -160,7 +162,8 @@ impl State {
         (agree.len() + differ.len() > 0).then_some(agree.len() >= differ.len())
     }
 
-    /// Refuses to allow `kubeadm init` again while a machine indicates that the cluster exists.
+    /// Checks that no machine indicates that the cluster already exists, before `kubeadm init` is
+    /// allowed again.
     pub(crate) fn check_no_member(&self, cluster: &Cluster) -> Result<(), Refusal> {
         let runs_api = |report: &Preflight| report.leftovers.iter().any(|path| path.ends_with("/kube-apiserver.yaml"));
         let is_member = |node: &&Node| {

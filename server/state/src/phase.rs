@@ -1,10 +1,10 @@
-//! The words for where a node is, shown everywhere alike.
+//! The phases of a node's lifecycle.
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, IntoStaticStr, VariantArray};
 
-/// Where a node is on its way into its cluster: the phases in the order in which it passes them,
-/// side states last.
+/// A node's progress towards joining its cluster. The phases are in lifecycle order, with the
+/// exceptional ones last.
 #[derive(
     Clone,
     Copy,
@@ -21,36 +21,37 @@ use strum::{Display, IntoStaticStr, VariantArray};
     VariantArray,
 )]
 pub enum Phase {
-    /// Seen, not yet decided upon.
+    /// The machine has been seen, but no decision has been made.
     Discovered,
-    /// An operator must approve it.
+    /// A user must approve the machine.
     PendingApproval,
-    /// An operator said no.
+    /// A user has denied the machine.
     Denied,
-    /// Admitted; its agent has not yet attached.
+    /// The machine is approved, but its agent has not connected yet.
     Approved,
-    /// Its preflight report is being judged or holds it back.
+    /// The node's preflight report is being evaluated, or blocks the join.
     Preflight,
-    /// Its cluster has no control plane yet.
+    /// The node's cluster has no control plane yet.
     WaitingForInit,
-    /// It is the first control plane and runs `kubeadm init`.
+    /// The node is the first control plane and is running `kubeadm init`.
     Initialising,
-    /// Its bootstrap token is not in the cluster yet, or its join is held back.
+    /// The node's bootstrap token is not in the cluster yet, or its join is held back.
     WaitingForToken,
-    /// It writes certificates and manifests and starts its kubelet (control planes).
+    /// The control plane is writing certificates and manifests, and starting its kubelet.
     Preparing,
-    /// It waits for its turn to join etcd.
+    /// The control plane is waiting for its turn to join etcd.
     WaitingForEtcdPermit,
-    /// It runs the `etcd-join` phase of kubeadm, until its etcd member votes.
+    /// The control plane is running kubeadm's `etcd-join` phase, until its etcd member is a voter.
     JoiningEtcd,
-    /// It runs `kubeadm join`, or the last part of it.
+    /// The node is running `kubeadm join`, or its last part.
     Joining,
-    /// Joined; its Node is not Ready yet.
+    /// The node has joined, but its Node is not Ready yet.
     WaitingForNodeReady,
-    /// Its Node is Ready.
+    /// The node has joined and its Node is Ready.
     Ready,
-    /// A step failed; see its cause, rule and time of the next attempt.
+    /// A step has failed. The node's record has the cause, the retry policy and the time of the
+    /// next attempt.
     Failed,
-    /// Its key was copied, or an operator locked it. It gets no instructions.
+    /// The node's key was copied, or a user has locked the node. It receives no instructions.
     Locked,
 }

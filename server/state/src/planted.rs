@@ -1,68 +1,67 @@
-//! Deliberate bugs, to check that the tests would catch them. Each is one line at the place where
-//! somebody might make it.
+//! Deliberate bugs that verify that the tests would detect them. Each is one line, placed where
+//! such a mistake could be made.
 //!
-//! Without the feature `planted-bugs` [`is_planted`] is `false` and the lines are gone from the
-//! program. With it one bug at a time is chosen, for the whole process. Never enable it in a build
-//! that is kept.
+//! Without the `planted-bugs` feature, [`is_planted`] returns `false` and the lines are compiled
+//! out. With it, one bug at a time is enabled for the whole process. Never enable the feature in a
+//! release build.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// A bug.
+/// A deliberate bug that a test can enable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
 pub enum Bug {
-    /// Log: acknowledges what is written, before it is synchronised.
+    /// The log acknowledges a write before it is synced to disk.
     EarlyAck = 1,
-    /// Log: of several records appended at once the first is not written.
+    /// The log skips the first of several records that are appended together.
     AppendLeavesHole,
-    /// Log: entries that were truncated stay in memory and are read from there.
+    /// Truncated log entries stay in the cache and are read from there.
     StaleCache,
-    /// Log: at a start everything in the log is taken for committed.
+    /// At startup, every log entry is treated as committed.
     CommittedTooFar,
-    /// Snapshots: the log is purged while the snapshot that replaces it is still being saved.
+    /// The log is purged while the snapshot that replaces it is still being saved.
     PurgeBeforeSnapshot,
-    /// Snapshots: one that came from the leader is used and never saved.
+    /// A snapshot received from the leader is used but never saved.
     InstalledNotSaved,
-    /// Snapshots: the stored replies are not part of them.
+    /// The stored replies are omitted from snapshots.
     RepliesNotInSnapshot,
-    /// Reads: this server's local state is returned as if it were the latest.
+    /// A read returns the server's local state as if it were the latest.
     LocalRead,
-    /// Applying: reads the clock of the server that applies.
+    /// Applying a command reads the local clock.
     ClockInApply,
-    /// Applying: uses a random number.
+    /// Applying a command uses a random number.
     ChanceInApply,
-    /// Applying: the replies of one entry go to the wrong callers.
+    /// The replies of one log entry go to the wrong callers.
     AnswersMixedUp,
-    /// Tokens: redeemed by reading first and writing after.
+    /// A token is redeemed with a separate read and write.
     SplitRedemption,
-    /// Permits: granted without a look at who holds it.
+    /// A permit is granted without checking whether it is already held.
     PermitGivenTwice,
-    /// Requests: one that comes again is carried out again.
+    /// A retried request is executed again.
     RequestRepeated,
-    /// Reads: the leader does not confirm its leadership with a majority.
+    /// The leader serves a read without confirming its leadership with a quorum.
     ReadWithoutMajority,
-    /// Proposals: one whose outcome is unknown is reported as not made.
+    /// A proposal whose outcome is unknown is reported as not applied.
     UnknownTakenForNothing,
-    /// Proposals: one that was carried out before is carried out again.
+    /// A proposal that was already applied is applied again.
     ProposalRepeated,
-    /// Proposals: a server that starts again counts from one again, as if it were its first start.
+    /// A restarted server numbers its proposals from 1 again, as if it were its first start.
     GenerationForgotten,
-    /// Proposals: what was meant for one term is carried out in another.
+    /// A proposal that is restricted to one Raft term is applied in another.
     FenceIgnored,
-    /// Stamps: only the leader's clock is used.
+    /// Timestamps use only the leader's clock.
     LeadersClock,
-    /// Log: a leader applies entries, and says that they are committed, before they are on its own
-    /// disk.
+    /// A leader applies entries, and reports them as committed, before they are on its own disk.
     NotOnOwnDisk,
 }
 
 static CHOSEN: AtomicU8 = AtomicU8::new(0);
 
-/// Chooses the bug of this process, or none. Has no effect without the feature `planted-bugs`.
+/// Enables one bug, or none, for this process. Has no effect without the `planted-bugs` feature.
 pub fn plant(bug: Option<Bug>) {
     CHOSEN.store(bug.map_or(0, |bug| bug as u8), Ordering::Relaxed);
 }
 
-/// Returns whether `bug` is planted: never, in a normal build.
+/// Checks whether `bug` is enabled. Always returns `false` in a normal build.
 #[inline]
 #[must_use]
 pub fn is_planted(bug: Bug) -> bool {

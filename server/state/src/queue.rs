@@ -1,9 +1,10 @@
-//! Keeps waiting machines cheap: those that are gone leave the queue, and their events are limited.
+//! Bounds the cost of the approval queue: unreachable machines are removed from it, and their
+//! events are rate-limited.
 //!
-//! A probe finds out whether a machine is still there. The state records the probe, the server with
-//! the machine's stream asks, and the machine's next hello or enrolment is the answer. That server
-//! ends the stream of a node that does not answer; [`crate::command::Sweep`] ends all other
-//! unanswered probes.
+//! A probe checks whether a machine is still alive. The state records the probe, the server that
+//! holds the machine's stream sends it, and the machine answers with its next hello or enrolment.
+//! That server closes the stream of a node that does not answer, and [`crate::command::Sweep`]
+//! handles all other unanswered probes.
 
 use std::cmp::Reverse;
 
@@ -13,7 +14,7 @@ use crate::{Change, NodeId, Reason, State, limits, record::Node};
 
 const HOUR_MS: u64 = 3600 * 1000;
 
-/// Events about machines that wait, in the present hour.
+/// The count of events about pending machines in the current hour, for rate limiting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct QueueEvents {
@@ -22,7 +23,7 @@ pub(crate) struct QueueEvents {
 }
 
 impl State {
-    /// Adds an event that a stranger can cause, unless there were too many.
+    /// Emits an event that an unapproved client can trigger, subject to an hourly rate limit.
     pub(crate) fn queue_event(&mut self, warning: bool, reason: Reason, message: String, id: &NodeId) {
         if self.now_ms.saturating_sub(self.queue_events.since_ms) >= HOUR_MS {
             self.queue_events = QueueEvents { since_ms: self.now_ms, count: 0 };
@@ -38,7 +39,7 @@ impl State {
         }
     }
 
-    /// Starts a probe of whether a machine is still there.
+    /// Starts a liveness probe of a machine.
     pub(crate) fn probe(&mut self, id: NodeId) {
         if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.probed_ms.is_none()) {
             node.probed_ms = Some(self.now_ms);
@@ -56,7 +57,8 @@ impl State {
         earlier.truncate(limits::PROBED_TWINS_MAX);
         let twins = self.twins(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
         let twins: Vec<&Node> = twins.collect();
-        // If the machine's earlier entry was known not to be a node, that still holds.
+        // If the machine's earlier queue entry was known to be distinct from a node, so is the new
+        // entry.
         let was_other = |node: &Node| earlier.iter().any(|it| is_same(it) && it.other_than.contains(&node.id));
         let others = twins.iter().filter(|node| !is_same(node) && was_other(node));
         let others: Vec<NodeId> = others.map(|node| node.id.clone()).collect();
@@ -69,7 +71,7 @@ impl State {
         }
     }
 
-    /// The entries to probe because the queue is full, longest silent first.
+    /// Returns the entries of a full approval queue to probe, longest silent first.
     pub(crate) fn to_probe_for_room(&self, now_ms: u64) -> Vec<NodeId> {
         if self.full_networks().next().is_none() {
             return Vec::new();
@@ -87,21 +89,23 @@ impl State {
         entries.into_iter().map(|entry| entry.id.clone()).collect()
     }
 
-    /// IPv4 addresses and IPv6 /64 networks from which no more machines can wait.
+    /// Returns the IPv4 addresses and IPv6 /64 networks that have reached the limit of pending
+    /// machines.
     pub fn full_networks(&self) -> impl Iterator<Item = &str> {
         self.index.full_networks()
     }
 }
 
 impl Node {
-    /// A locked machine's messages are refused, so it can't answer a probe.
+    /// Checks whether a probe can be started. A locked machine cannot answer one, because its
+    /// messages are rejected.
     fn may_be_probed(&self) -> bool {
         self.probed_ms.is_none() && self.locked.is_none()
     }
 
-    /// Whether it was probed and did not answer in time. A node's silence is normally reported by
-    /// the server that holds its stream. If that server is down, the agent gets enough time to find
-    /// another one.
+    /// Checks whether the machine was probed and did not answer in time. The server that holds a
+    /// node's stream normally reports this. If that server is down, the agent gets enough time to
+    /// switch servers.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
         let within_ms = if self.placement().is_some() { limits::NODE_AWAY_MS } else { limits::PROBE_MS };
         self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)

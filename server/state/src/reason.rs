@@ -1,36 +1,37 @@
-//! The words for what happened.
+//! The reason codes of events.
 
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
-/// The reason of an event. Each has a value of the same name in `Event.Reason` of `admin.proto`.
+/// The reason code of an event. Each variant has a value of the same name in `Event.Reason` in
+/// `admin.proto`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, VariantArray)]
 pub enum Reason {
     /// A node entered another phase.
     PhaseChanged,
-    /// An operator let a machine in.
+    /// A user approved a machine.
     NodeApproved,
-    /// An operator refused a machine.
+    /// A user denied a machine.
     NodeDenied,
-    /// A machine goes on as the node that it was.
+    /// A machine resumed as its former node.
     NodeCameBack,
     /// A node was locked.
     NodeLocked,
-    /// An operator unlocked a node.
+    /// A user unlocked a node.
     NodeUnlocked,
     /// A node was removed.
     NodeRemoved,
     /// A node's machine has rebooted.
     NodeRebooted,
-    /// A failed node starts a new attempt.
+    /// A failed node started a new attempt.
     NodeRetried,
-    /// An operator took machines out of the queue.
+    /// A user removed machines from the approval queue.
     WaitingRemoved,
-    /// A waiting machine has gone.
+    /// A pending machine became unreachable and was removed from the approval queue.
     QueueEntryExpired,
-    /// Too many machines wait to tell of each.
+    /// Events about pending machines are being rate-limited.
     QueueEventsOmitted,
-    /// A machine claims the hardware of a node.
+    /// A machine has the same hardware identity as a node.
     DuplicateHardware,
     /// A machine has the disk of another node.
     DiskOfAnother,
@@ -38,67 +39,68 @@ pub enum Reason {
     AgentsCollide,
     /// A node proved its key again.
     IdentityProved,
-    /// A node has new keys.
+    /// A node renewed its identity key.
     IdentityRenewed,
-    /// A machine is fit to join.
+    /// A machine passed its preflight checks.
     PreflightPassed,
-    /// A machine is not fit to join.
+    /// A machine failed its preflight checks.
     PreflightFailed,
-    /// An attempt to join starts.
+    /// A join attempt started.
     Instructed,
-    /// A step succeeded.
+    /// A join step succeeded.
     StepDone,
-    /// A step failed.
+    /// A join step failed.
     StepFailed,
-    /// A task or an order failed.
+    /// A task or a user-requested job failed.
     JobFailed,
-    /// An operator ordered a job.
+    /// A user requested a job.
     JobOrdered,
-    /// A job that was ordered is done.
+    /// A job succeeded.
     JobDone,
-    /// A job that was ordered was cancelled.
+    /// A user-requested job was cancelled.
     JobCancelled,
     /// A condition of a cluster has become False, or is healthy again.
     ConditionChanged,
-    /// Secrets were given to a machine or for a join line.
+    /// Secrets were released to a machine or to a user.
     SecretsReleased,
-    /// A node was given a permit.
+    /// A node was granted a permit.
     PermitGranted,
-    /// A permit is free again.
+    /// A permit was released.
     PermitReleased,
-    /// An operator freed a permit.
+    /// A user force-released a permit.
     PermitFreed,
-    /// A permit is kept until etcd's members are seen.
+    /// A permit is held until the etcd members have been listed.
     EvidenceWanted,
-    /// A permit is kept: etcd's members do not show that it is safe to free.
+    /// A permit is still held, because the etcd member list does not show that it is safe to
+    /// release.
     EvidenceMissing,
     /// A cluster was created or imported.
     ClusterCreated,
     /// A cluster file was applied.
     ClusterConfigured,
-    /// A cluster's control planes run another version than before.
+    /// A cluster's spec was updated to the version that its control planes run.
     VersionFollowed,
-    /// Something that Muster had set was undone, and is set again.
+    /// A setting that Muster manages had drifted and was corrected.
     SetAgain,
-    /// An operator began an upgrade of Kubernetes.
+    /// A user started a Kubernetes upgrade.
     ClusterUpgradeBegun,
-    /// An upgrade of Kubernetes entered another stage.
+    /// A Kubernetes upgrade entered another stage.
     ClusterUpgradeAdvanced,
-    /// An upgrade of Kubernetes is done, or was cancelled.
+    /// A Kubernetes upgrade completed or was cancelled.
     ClusterUpgradeEnded,
-    /// An operator paused the maintenance of a cluster.
+    /// A cluster's maintenance was paused.
     MaintenancePaused,
-    /// An operator let it go on.
+    /// A cluster's maintenance was resumed.
     MaintenanceResumed,
-    /// An operator asked to drain, reboot, uncordon or skip machines.
+    /// A user requested to drain, reboot, uncordon or skip machines.
     MaintenanceAsked,
-    /// A machine's turn began.
+    /// A machine's maintenance started.
     MaintenanceBegun,
-    /// A Pod keeps a machine from being drained.
+    /// A Pod is blocking a machine's drain.
     MaintenanceWaits,
-    /// A job of an upgrade or a reboot failed.
+    /// An upgrade or reboot job failed.
     MaintenanceFailed,
-    /// A machine's turn is over, or it is drained as an operator asked.
+    /// A machine's maintenance finished, or a requested drain completed.
     MaintenanceEnded,
     /// The first control plane is up.
     ClusterInitialised,
@@ -106,106 +108,106 @@ pub enum Reason {
     ClusterDeleted,
     /// A cluster's kubeconfig was replaced.
     CredentialsReplaced,
-    /// A cluster's authorities were renewed.
+    /// A cluster's CA certificates were renewed.
     AuthoritiesRenewed,
     /// A cluster has a new certificate key.
     CertificateKeyReplaced,
     /// A cluster's `kubeadm-certs` Secret was written or deleted.
     CertificatesMoved,
-    /// A certificate request that was approved may have been somebody else's.
+    /// An approved CSR may have come from someone other than the node.
     CertificateDoubted,
-    /// The leader can work with a cluster's API.
+    /// The leader can use a cluster's API.
     LinkUp,
-    /// The leader can't work with a cluster's API.
+    /// The leader cannot use a cluster's API.
     LinkDown,
-    /// A kubelet's certificate request was approved.
+    /// A kubelet's CSR was approved.
     CsrApproved,
-    /// A certificate request was denied.
+    /// A CSR was denied.
     CsrDenied,
-    /// A certificate request is held back for a while.
+    /// A CSR is held temporarily in strict mode.
     CsrHeld,
-    /// A certificate request can't be decided yet.
+    /// A CSR needs manual approval.
     CsrWaiting,
-    /// There are too many certificate requests to tell of each.
+    /// Events about CSRs are being rate-limited.
     CsrFlood,
-    /// The members of a cluster's etcd are seen again.
+    /// The members of a cluster's etcd can be listed again.
     EtcdSeen,
-    /// The members of a cluster's etcd can't be seen.
+    /// The members of a cluster's etcd cannot be listed.
     EtcdUnseen,
-    /// A learner was taken out of etcd.
+    /// A learner that a failed join left behind is being removed from etcd.
     EtcdLearnerDropped,
-    /// An operator asked to take a member out of etcd.
+    /// A user requested the removal of an etcd member.
     EtcdMemberRemoval,
-    /// A member was taken out of etcd.
+    /// A member was removed from etcd.
     EtcdMemberRemoved,
-    /// A member was not taken out of etcd.
+    /// A scheduled removal of an etcd member was abandoned.
     EtcdMemberKept,
-    /// An enrolment token was made.
+    /// An enrolment token was created.
     TokenCreated,
     /// A machine used a token.
     TokenUsed,
     /// A token was revoked.
     TokenRevoked,
-    /// A token that was used up was shown again.
+    /// A spent, expired or revoked token was presented.
     TokenMisused,
-    /// A cluster's copy of a bootstrap token differs from the record.
+    /// A bootstrap token's Secret differs from Muster's record.
     TokenDiffers,
-    /// A cluster's copy of a bootstrap token is right again.
+    /// A bootstrap token's Secret matches Muster's record again.
     TokenAgrees,
     /// The leader has installed RBAC with administrator credentials.
     RbacInstalled,
-    /// A join line was used twice.
+    /// A join command was used twice.
     JoinLineStolen,
-    /// The fleet was founded.
+    /// The fleet was created.
     FleetFounded,
     /// The fleet was restored from a backup.
     FleetRestored,
-    /// A machine proved that the fleet's data was put back.
+    /// A machine proved that the fleet's data was rolled back.
     DataWentBack,
-    /// A backup was given to an operator.
+    /// A backup was released to a user.
     BackupReleased,
-    /// A new version of the state is in force.
+    /// A new state version was activated.
     UpgradeFinished,
-    /// Servers hold different states.
+    /// The servers' states have diverged.
     StatesDiffer,
-    /// The fleet has a new root.
+    /// A CA rotation started, and the fleet has a new root CA.
     AuthoritiesRotated,
-    /// The previous root is no longer trusted.
+    /// A CA rotation finished, and the previous root CA is no longer trusted.
     RotationFinished,
     /// Secrets are sealed with a new data key.
     EpochStarted,
-    /// An old data key was forgotten.
+    /// An old data key was deleted.
     EpochEnded,
     /// A server was given the data keys.
     DataKeysHanded,
-    /// A token for a server was made.
+    /// A server token was created.
     ServerTokenCreated,
-    /// A server asks to join.
+    /// A server requested to join.
     ServerRequested,
-    /// A server that asked to join has gone.
+    /// A server's join request expired.
     ServerRequestExpired,
-    /// An operator let a server in.
+    /// A user approved a server.
     ServerApproved,
-    /// A server is to vote.
+    /// A server was marked for promotion to voter.
     ServerPromoted,
     /// A server has started.
     ServerStarted,
-    /// Two processes claim to be one server.
+    /// Two processes claim to be the same server.
     ServerCopied,
     /// A server was removed.
     ServerRemoved,
-    /// An operator was added.
+    /// A user was added.
     OperatorAdded,
-    /// An operator has a new key.
+    /// A user's certificate was renewed.
     OperatorRenewed,
-    /// An operator was revoked.
+    /// A user was revoked.
     OperatorRevoked,
-    /// The operator of a removed server's host still counts.
+    /// The user of a removed server's host was not revoked, because it is the last administrator.
     OperatorKept,
 }
 
 impl Reason {
-    /// Its name, as tables and metrics show it.
+    /// Returns the reason's name, as shown in tables and metrics.
     pub fn word(self) -> &'static str {
         self.into()
     }

@@ -1,4 +1,4 @@
-//! What is remembered: plain data, no behaviour beyond questions about itself.
+//! The record types that the state stores. They are plain data with simple accessors.
 
 mod attachment;
 pub mod audit;

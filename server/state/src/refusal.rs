@@ -1,4 +1,5 @@
-//! Why a command was not carried out. A refusal changes nothing and is the same on every replica.
+//! The reasons for which a command is rejected. A rejected command changes nothing, and every
+//! replica returns the same refusal.
 
 use std::collections::BTreeSet;
 
@@ -8,51 +9,51 @@ use thiserror::Error;
 
 use crate::{NodeName, Phase, TokenId, version::Version};
 
-/// Why a command was not carried out.
+/// The reason why a command was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize, IntoStaticStr)]
 #[serde(deny_unknown_fields)]
 pub enum Refusal {
-    /// A record that is named does not exist.
+    /// The named record does not exist.
     #[error("there is no {kind} {name:?}")]
     NotFound {
-        /// What was looked for: cluster, pool, node, token, …
+        /// The kind of record, such as cluster, pool, node or token.
         kind: String,
-        /// The name or id given.
+        /// The name or ID that was given.
         name: String,
     },
-    /// A record of that name exists already.
+    /// A record with that name already exists.
     #[error("{kind} {name:?} exists already")]
     Exists {
-        /// cluster, token, …
+        /// The kind of record, such as cluster or token.
         kind: String,
-        /// Its name.
+        /// The record's name.
         name: String,
     },
-    /// The record is at another revision than the caller saw.
+    /// The record has changed since the caller read it.
     #[error("{kind} {name:?} has changed since you read it (revision {now}); look again and repeat")]
     Changed {
-        /// cluster, node.
+        /// The kind of record, such as cluster or node.
         kind: String,
-        /// Its name.
+        /// The record's name.
         name: String,
-        /// Its revision now.
+        /// The record's current revision.
         now: u64,
     },
-    /// A field holds what it must not.
+    /// A field has an invalid value.
     #[error("{field}: {problem}")]
     Invalid {
-        /// Path of the field.
+        /// The path of the field.
         field: String,
-        /// What is wrong and what would be right.
+        /// A description of the problem and of the valid values.
         problem: String,
     },
-    /// A bound of the state is reached.
+    /// A limit of the state has been reached.
     #[error("{what}: the limit of {limit} is reached")]
     #[strum(serialize = "QueueFull")]
     Full {
-        /// What there is too much of.
+        /// The resource that is limited.
         what: String,
-        /// The bound.
+        /// The limit.
         limit: u64,
     },
     /// The state is too large for a command that adds to it.
@@ -63,188 +64,190 @@ pub enum Refusal {
         mebibytes(*limit)
     )]
     NoRoom {
-        /// How large it is.
+        /// The size of the state, in bytes.
         bytes: u64,
-        /// Up to which size the command is taken.
+        /// The largest state size at which the command is accepted, in bytes.
         limit: u64,
     },
-    /// The enrolment token is not known (or its secret part is wrong: the two are not told apart).
+    /// The enrolment token is unknown, or its secret is wrong. The two cases are deliberately
+    /// indistinguishable.
     #[error("the enrolment token is not known; make a new one with `muster token create`")]
     TokenUnknown,
-    /// The enrolment token has been used up.
+    /// The enrolment token has no uses left.
     #[error("enrolment token {0} has been used already; make a new one with `muster token create`")]
     TokenSpent(TokenId),
-    /// The enrolment token has run out.
+    /// The enrolment token has expired.
     #[error("enrolment token {0} has expired; make a new one with `muster token create`")]
     TokenExpired(TokenId),
     /// The enrolment token was revoked.
     #[error("enrolment token {0} was revoked; make a new one with `muster token create`")]
     TokenRevoked(TokenId),
-    /// The token is for another cluster, pool, node or machine than asked for.
+    /// The token is for a different cluster, pool, node or machine.
     #[error("enrolment token {token} does not fit: {problem}")]
     #[strum(serialize = "NotYourToken")]
     TokenMismatch {
-        /// The token.
+        /// The ID of the token.
         token: TokenId,
-        /// What does not fit.
+        /// A description of the mismatch.
         problem: String,
     },
-    /// That key belongs to a node that is attached from other hardware.
+    /// The key belongs to a node that is connected from different hardware.
     #[error(
         "this key belongs to {node}, which runs on other hardware ({differs}): this disk is a copy, and its machine enrols as a new one"
     )]
     KeyOfAnother {
-        /// Name or id of the node.
+        /// The name or ID of the node.
         node: String,
-        /// A mark of this machine and the one that was known.
+        /// The hardware identifier of this machine and the one on record.
         differs: String,
     },
     /// The machine was denied.
     #[error("an operator denied this machine: {0}; `muster node remove` lets it ask again")]
     Denied(String),
-    /// A locked node gets nothing.
+    /// The node is locked.
     #[error("the node is locked: {0}; an operator must look and `muster node unlock` it")]
     Locked(String),
-    /// A record of the same hardware is enrolled under another key.
+    /// A node with the same hardware is enrolled with another key.
     #[error(
         "another machine with the same {what} is enrolled as {other}; if this is the same machine with new keys, approve it with --replace; if both exist, with --beside"
     )]
     DuplicateHardware {
-        /// UUID, serial, …
+        /// The kind of hardware identifier that matches, such as UUID or serial number.
         what: String,
-        /// Name or id of the other one.
+        /// The name or ID of the existing node.
         other: String,
     },
     /// The node name belongs to another node.
     #[error("node name {name} belongs to node {holder}; give another name or remove that node first")]
     NameTaken {
-        /// The name.
+        /// The requested node name.
         name: NodeName,
-        /// Name or id of the node that has it.
+        /// The name or ID of the node that has the name.
         holder: String,
     },
-    /// What was seen by the approver is not what is there.
+    /// The record no longer matches what the caller read.
     #[error("{what} changed since you looked; look again with `muster describe node` and repeat")]
     SeenDiffers {
-        /// The key fingerprint, the facts.
+        /// The part that changed, such as the key fingerprint or the facts.
         what: String,
     },
-    /// The node is not in a phase in which that can be done.
+    /// The operation is not possible in the node's current phase.
     #[error("node is {phase}: {problem}")]
     WrongPhase {
         /// The node's phase.
         phase: Phase,
-        /// Why it is not possible.
+        /// The reason why the operation is not possible.
         problem: String,
     },
     /// Another node holds the permit.
     #[error("permit {kind} is held by node {holder}")]
     PermitHeld {
-        /// init or etcd-join.
+        /// The kind of permit: `init` or `etcd-join`.
         kind: String,
-        /// The holder.
+        /// The node that holds the permit.
         holder: String,
     },
-    /// The permit can't be passed on: there is no evidence of what became of it.
+    /// The permit cannot be released, because its holder may still need it.
     #[error("permit {kind} is not passed on: {problem}")]
     NoEvidence {
-        /// init or etcd-join.
+        /// The kind of permit.
         kind: String,
-        /// What there is no evidence of, as a sentence.
+        /// The reason why the permit cannot be released.
         problem: String,
     },
-    /// The same request id with another body.
+    /// The request ID was already used with a different body.
     #[error("request id {0:?} was used before with a different body; use a new one")]
     RequestReused(String),
-    /// The fleet is founded already, or not yet.
+    /// The operation is not possible in the fleet's current state, for example before the fleet is
+    /// initialised.
     #[error("{0}")]
     Fleet(String),
-    /// The generation of the identity is not the current one.
+    /// The identity generation is not the current one.
     #[error("generation {given} is not current ({current})")]
     WrongGeneration {
-        /// The generation that the caller names.
+        /// The generation that the caller gave.
         given: u64,
-        /// The generation that the fleet knows.
+        /// The current generation.
         current: u64,
     },
-    /// The server token is not known (or its secret part is wrong: the two are not told apart), or
-    /// none was shown.
+    /// The server token is missing or unknown, or its secret is wrong. These cases are deliberately
+    /// indistinguishable.
     #[error("the server token is not known; make one with `muster server token create`")]
     ServerTokenUnknown,
-    /// The server token has been used.
+    /// The server token has already been used.
     #[error("server token {0} has been used already; make a new one with `muster server token create`")]
     ServerTokenSpent(TokenId),
-    /// The server token has run out.
+    /// The server token has expired.
     #[error("server token {0} has expired; make a new one with `muster server token create`")]
     ServerTokenExpired(TokenId),
-    /// The server was taken out of the fleet.
+    /// The server was removed from the fleet.
     #[error(
         "server {0} was removed from the fleet for good; to use this machine again wipe its data directory, then `muster server join`"
     )]
     ServerRemoved(u64),
-    /// The server is not in a standing in which that can be done.
+    /// The operation is not possible in the server's current role.
     #[error("server {server}: {problem}")]
     ServerStanding {
-        /// Its number.
+        /// The ID of the server.
         server: u64,
-        /// Why it is not possible.
+        /// The reason why the operation is not possible.
         problem: String,
     },
-    /// The keys are not those that an operator approved or compared.
+    /// The server's keys differ from those that a user approved or verified.
     #[error(
         "server {server} has other keys than these; compare the fingerprint on the machine with `muster describe server {server}`"
     )]
     FingerprintDiffers {
-        /// Its number.
+        /// The ID of the server.
         server: u64,
     },
-    /// The server's data directory was put back to an earlier time.
+    /// The server's data directory was rolled back to an earlier state.
     #[error(
         "server {server} says that its data directory was opened {given} times, but {current} times have been seen: it was put back to an earlier time. On another server `muster server remove {server}`; then wipe the directory and `muster server join`"
     )]
     ServerWentBack {
-        /// Its number.
+        /// The ID of the server.
         server: u64,
-        /// How often it was opened, by the server's own count.
+        /// The number of times that the data directory was opened, according to the server.
         given: u64,
-        /// The highest count that the fleet has seen.
+        /// The highest count that the fleet has recorded.
         current: u64,
     },
-    /// The data keys or their epochs are not what the proposer saw.
+    /// The data keys or their epochs differ from what the proposer read.
     #[error("data keys: {0}")]
     Epoch(String),
-    /// Not all servers can apply it yet.
+    /// The command needs a state version that is not active yet.
     #[error(
         "this needs version {needed} of the state, and the fleet has {in_force} until the upgrade of its servers is finished: see `muster \
          server list`"
     )]
     NotYet {
-        /// The version that it came with.
+        /// The state version that the command needs.
         needed: Version,
-        /// The fleet's.
+        /// The fleet's active state version.
         in_force: Version,
     },
-    /// These servers run a program that does not know the new version of the state.
+    /// These servers do not support the new state version yet.
     #[error(
         "the upgrade can't be finished while server {} runs an earlier program: replace it there, or take the server out with `muster server \
          remove`", list(.0)
     )]
     UpgradeWaits(BTreeSet<u64>),
-    /// The server's program can't apply what the log holds by now.
+    /// The server's binary is too old to apply the current log.
     #[error(
         "the fleet's state has version {in_force}, and this server's program knows {knows} at most: install the one that the other servers \
          run (`muster server list`), or a later one"
     )]
     ProgramTooOld {
-        /// The newest version that it knows.
+        /// The newest state version that the server supports.
         knows: Version,
-        /// The fleet's.
+        /// The fleet's active state version.
         in_force: Version,
     },
-    /// What is asked for can't be done to a cluster's etcd.
+    /// The requested change to a cluster's etcd is not possible.
     #[error("etcd: {0}")]
     Etcd(String),
-    /// The cluster is in use: agents of its nodes are attached.
+    /// The cluster is in use: agents of its nodes are connected.
     #[error(
         "cluster {name:?} is at work: agents of its machines are attached ({node}{}); with --force Muster leaves it, and it goes on by itself",
         and_more(*attached)
@@ -252,15 +255,15 @@ pub enum Refusal {
     ClusterInUse {
         /// The cluster's name.
         name: String,
-        /// One of those nodes.
+        /// The name of one connected node.
         node: String,
-        /// How many there are.
+        /// The number of connected nodes.
         attached: u64,
     },
-    /// It would end something that works, and the operator has not said that this is meant.
+    /// The operation would disrupt a working node, and the user did not set `force`.
     #[error("{0}")]
     NeedsForce(String),
-    /// The operator's role is not enough for what this gives or takes.
+    /// The operation requires the role `administer`.
     #[error("{0}: that takes an operator with the role administer")]
     NeedsAdministrator(String),
 }
@@ -273,7 +276,7 @@ fn mebibytes(bytes: u64) -> u64 {
     bytes / 1024 / 1024
 }
 
-/// How many there are besides the one that is named.
+/// Formats the number of nodes other than the named one, as " and N more".
 fn and_more(all: u64) -> String {
     if all > 1 { format!(" and {} more", all - 1) } else { String::new() }
 }
@@ -283,25 +286,25 @@ impl Refusal {
         Self::Full { what: what.to_owned(), limit: limit as u64 }
     }
 
-    /// A named record does not exist.
+    /// Creates the refusal for a named record that does not exist.
     pub fn not_found(kind: &str, name: impl ToString) -> Self {
-        // The name is the caller's text, and a refusal is stored in the state for retries.
+        // Truncate the caller's text, because refusals are stored in the state for retries.
         Self::NotFound { kind: kind.into(), name: crate::limits::clip_to(&name.to_string(), crate::limits::CLAIM_MAX) }
     }
 
-    /// A field is wrong.
+    /// Creates the refusal for a field with an invalid value.
     pub fn invalid(field: &str, problem: impl Into<String>) -> Self {
         Self::Invalid { field: field.into(), problem: problem.into() }
     }
 
-    /// A server that only asked to join so far.
+    /// Creates the refusal for a server that is still pending approval.
     pub fn not_approved(server: u64) -> Self {
         let problem = format!("an operator has not approved it yet (`muster server approve {server} --fingerprint …`)");
         Self::ServerStanding { server, problem }
     }
 
-    /// The reason as one of a fixed set of words, for programs (gRPC metadata `muster-reason`, the
-    /// agent's `Refused.reason`).
+    /// Returns the machine-readable reason code, as used in the gRPC metadata `muster-reason` and
+    /// the agent's `Refused.reason`.
     pub fn word(&self) -> &'static str {
         self.into()
     }

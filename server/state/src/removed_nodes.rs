@@ -1,5 +1,5 @@
-//! Keeps removed machines out: by their keys, by their hardware, and by their name in their
-//! cluster.
+//! Tracks removed machines by key, hardware and node name, so that they are not admitted again
+//! automatically.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl State {
-    /// Remembers a machine that an operator removes or denies; the oldest of too many is forgotten.
+    /// Records a machine as removed or denied. Drops the oldest record if there are too many.
     pub(crate) fn remember_removed(&mut self, node: &Node, reason: &str) {
         let Facts { uuid, serial, product, macs, .. } = &node.facts;
         let [uuid, serial, product] = [uuid, serial, product].map(Clone::clone);
@@ -44,8 +44,7 @@ impl State {
         }
     }
 
-    /// Refreshes the waiting machines that match, because their message says whether they were
-    /// removed before.
+    /// Refreshes the matching pending machines, whose status messages mention an earlier removal.
     fn touch_waiting_like(&mut self, removed: &RemovedNode) {
         let twins = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
@@ -57,7 +56,8 @@ impl State {
         like.iter().for_each(|id| self.touch(id));
     }
 
-    /// The machine that was removed or denied and had that key, or hardware with the same mark.
+    /// Returns a removed or denied machine that had this key or shares a hardware identifier with
+    /// `facts`.
     pub fn removed_like(&self, key: &Digest, facts: &Facts) -> Option<&RemovedNode> {
         self.find_removed(key, facts).next().map(|(_, removed)| removed)
     }
@@ -67,7 +67,7 @@ impl State {
         like.filter(|(_, removed)| removed.keys.contains(key) || !are_two_machines(&removed.hardware, facts))
     }
 
-    /// Keeps the record of a node that was just removed, so that the removal can be taken back.
+    /// Keeps the full record of a node that was just removed, so that the removal can be undone.
     pub(crate) fn keep_for_undo(&mut self, node: Node) {
         let kept: Vec<_> = self.removed_nodes.values_mut().filter(|removed| removed.record.is_some()).collect();
         if kept.len() >= limits::UNDOABLE_REMOVALS_MAX
@@ -80,8 +80,9 @@ impl State {
         }
     }
 
-    /// The removed node that a waiting machine can be again without a new join: it has proved that
-    /// node's key, its journal is that node's, and the place is still there and free.
+    /// Returns the removed node that a pending machine can resume as without a new join. The
+    /// machine must have that node's keys and journal, and the node's pool and name must still be
+    /// available.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {
         machine.waits_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
@@ -92,8 +93,8 @@ impl State {
         (is_free && has_keys).then_some(was)
     }
 
-    /// Its cluster was made by Muster and has no other control plane that has joined: etcd's data
-    /// is on this machine alone.
+    /// Checks whether the node is the only joined control plane of a cluster that Muster created,
+    /// and so holds the only copy of etcd's data.
     pub fn is_only_control_plane(&self, node: &Node) -> bool {
         let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.ends_join() && it.state == JobState::Done);
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && runs_api(node)) else { return false };
@@ -102,23 +103,24 @@ impl State {
             && !others.filter_map(|id| self.nodes.get(id)).any(runs_api)
     }
 
-    /// Forgets the removal of a machine that an operator has explicitly admitted again.
+    /// Clears the removal record of a machine that a user has explicitly admitted again.
     pub(crate) fn readmit(&mut self, key: &Digest, facts: &Facts) {
-        // A removal that can be undone is forgotten only for the node's own key, not for matching
-        // marks alone.
+        // A removal that can be undone is cleared only for the node's own key, not for matching
+        // hardware identifiers alone.
         let is_it = |removed: &RemovedNode| removed.record.is_none() || removed.keys.contains(key);
         let found = self.find_removed(key, facts).filter(|(_, removed)| is_it(removed));
         let found: Vec<NodeId> = found.map(|(id, _)| id.clone()).collect();
         found.iter().for_each(|id| self.forget_removed(id));
     }
 
-    /// The removed machine that still goes by that name in its cluster.
+    /// Returns the removed machine that last had this name in the cluster, unless the name was
+    /// reassigned.
     pub(crate) fn removed_as(&self, cluster: &ClusterId, name: &str) -> Option<&RemovedNode> {
         let is_it = |held: &&(ClusterId, NodeName)| held.0 == *cluster && held.1.as_str() == name;
         self.removed_nodes.values().find(|removed| removed.name.as_ref().filter(is_it).is_some())
     }
 
-    /// Another machine gets that name.
+    /// Records that a name was assigned to a new machine, which releases it from any removed one.
     pub(crate) fn give_name(&mut self, cluster: &ClusterId, name: &NodeName) {
         self.remember_name(cluster, name);
         for removed in self.removed_nodes.values_mut() {

@@ -1,4 +1,4 @@
-//! Bootstrap tokens that would expire before their node has finished joining.
+//! Renews bootstrap tokens that would expire before their node has finished joining.
 
 use crate::{
     ClusterId, State, TokenId, limits,
@@ -6,9 +6,11 @@ use crate::{
 };
 
 impl State {
-    /// The tokens of a cluster whose Secrets need a later expiry. Either the token would expire
-    /// before the slowest join ends, and its node is attached and waiting or joining. Or a renewal
-    /// was committed and has not been written to the Secret yet.
+    /// Returns the cluster's tokens whose Secrets need a later expiry.
+    ///
+    /// A token qualifies if it would expire before the slowest join ends and its node is connected
+    /// and waiting or joining. It also qualifies if a renewal was committed but not yet written to
+    /// the Secret.
     pub fn tokens_to_renew<'a>(
         &'a self,
         cluster: &'a ClusterId,
@@ -20,7 +22,7 @@ impl State {
         let due = live.filter(move |token| {
             let left_ms = token.expires_ms.saturating_sub(now_ms);
             let runs_out = left_ms < limits::JOIN_TAKES_MS.min(token.ttl_ms / 2);
-            // A token that is gone from the cluster can't be renewed by replacing its Secret.
+            // A token whose Secret is missing cannot be renewed by replacing the Secret.
             token.differs.is_none() && (token.renewal_ms != 0 || (runs_out && self.is_needed(token, &is_there)))
         });
         due.map(|token| &token.id)
@@ -37,20 +39,20 @@ impl State {
 }
 
 impl BootstrapToken {
-    /// The expiry that its Secret should have.
+    /// Returns the expiry that the token's Secret should have, in Unix milliseconds.
     #[must_use]
     pub fn written_end_ms(&self) -> u64 {
         if self.renewal_ms == 0 { self.expires_ms } else { self.renewal_ms }
     }
 
-    /// Records that its Secret is about to get a later expiry.
+    /// Records that the expiry of the token's Secret is about to be extended.
     pub(crate) fn begin_renewal(&mut self, now_ms: u64) {
         if self.is_live(now_ms) {
             self.renewal_ms = now_ms.saturating_add(self.ttl_ms);
         }
     }
 
-    /// Records that its Secret has the later expiry.
+    /// Records that the expiry of the token's Secret was extended.
     pub(crate) fn end_renewal(&mut self) {
         if self.state == BootstrapTokenState::Present && self.renewal_ms != 0 {
             self.expires_ms = std::mem::take(&mut self.renewal_ms);

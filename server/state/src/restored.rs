@@ -1,9 +1,9 @@
-//! A fleet that goes on under a new id, from a state that was backed up. Pure: keys, certificates
-//! and sealing come from the caller.
+//! Converts a state from a backup into the state of a new fleet with a new ID. The conversion is
+//! pure: the caller supplies keys, certificates and sealing.
 //!
-//! A backup shows the past. What happened after it (a token was used, a node was locked, an
-//! operator left) is missing. So nothing in it that grants access is trusted; only what denies
-//! access is kept.
+//! A backup lacks everything that happened after it was taken, such as token uses, node locks and
+//! user revocations. Records that grant access are therefore not trusted, and only those that deny
+//! access are kept.
 
 use std::collections::BTreeMap;
 
@@ -14,47 +14,50 @@ use crate::{
     secrets::SecretName,
 };
 
-/// What the new fleet has of its own.
+/// The identity and keys of the fleet that a backup is restored into.
 #[derive(Clone, Debug)]
 pub struct NewFleet {
-    /// Its id.
+    /// The new fleet ID.
     pub fleet: FleetId,
-    /// DER of its intermediates by role, signed by the root of the old fleet, which stays.
+    /// The new intermediate CA certificates by role, as DER. They are signed by the old fleet's
+    /// root CA, which is kept.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// Their private keys and the root's, sealed.
+    /// The sealed private keys of the intermediate CAs and the root CA.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The epoch of its data key, which no key of the old fleet has.
+    /// The epoch of the new data key, which must be later than all epochs of the old fleet.
     pub epoch: u32,
-    /// That key, wrapped for each voter.
+    /// The new data key, wrapped for each voter.
     pub wrapped: BTreeMap<u64, Bytes>,
-    /// Now, milliseconds since the Unix epoch.
+    /// The current time, in Unix milliseconds.
     pub now_ms: u64,
 }
 
-/// Why a state can't go on as another fleet.
+/// An error that prevents restoring a state as a new fleet.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError<E> {
-    /// There is no fleet in it.
+    /// The state contains no fleet.
     #[error("it holds no fleet")]
     NotFounded,
-    /// The epoch was used before: a key of the old fleet could pass for the new one.
+    /// The epoch was already used, so a data key of the old fleet could be mistaken for the new
+    /// one.
     #[error("epoch {0} belongs to the fleet that was backed up")]
     EpochTaken(u32),
-    /// A secret could not be sealed anew.
+    /// A secret could not be re-encrypted.
     #[error("{0}: {1}")]
     Reseal(SecretName, E),
 }
 
 impl State {
-    /// This state as the state of another fleet. `reseal` opens a secret as one of the old fleet
-    /// and seals it as one of the new.
+    /// Converts this state into the state of a new fleet. `reseal` must decrypt a secret of the old
+    /// fleet and seal it for the new one.
     ///
-    /// Spent, expired and revoked tokens, denials and locks stay. Live tokens are void. Servers,
-    /// and machines that waited, are forgotten. Every other machine keeps its record and loses its
-    /// keys: it has to prove anew who it is, and an operator has to approve it.
+    /// Spent, expired and revoked tokens, denials and locks are kept. Live tokens are revoked.
+    /// Servers and pending machines are dropped. Every other node keeps its record but loses its
+    /// keys, so its machine must enrol again and be approved by a user.
     ///
     /// # Errors
-    /// [`RestoreError`].
+    /// Returns a [`RestoreError`] if the state has no fleet, the new epoch was already used, or
+    /// `reseal` fails.
     pub fn restore_as_new<E>(
         mut self,
         new: NewFleet,
@@ -65,7 +68,7 @@ impl State {
         if old.epochs.last_key_value().is_some_and(|(last, _)| *last >= epoch) {
             return Err(RestoreError::EpochTaken(epoch));
         }
-        // Without the fleet's own: those come with the new fleet.
+        // This excludes the fleet's own keys, which come from `new`.
         let resealed: Result<Vec<_>, _> = self
             .secrets()
             .map(|(name, secret)| match reseal(&name, secret) {
@@ -79,8 +82,8 @@ impl State {
             }
         }
         let alive_ms = self.now_ms;
-        // A restore counts as an operator's confirmation that the clock is right, however old the
-        // backup is.
+        // A restore counts as a user's confirmation that the clock is right, however old the backup
+        // is.
         self.now_ms = self.now_ms.max(now_ms);
         self.clock_lead_ms = 0;
         for cluster in self.clusters.values_mut() {
@@ -96,15 +99,15 @@ impl State {
         // The etcd views and pending removals came from the old fleet's leader.
         self.clusters.values_mut().for_each(|cluster| cluster.etcd = None);
         self.pause_outdated(PauseReason::Restored);
-        // Whoever restores says which snapshots of etcd the new server has.
+        // The caller records which etcd snapshots the new server has.
         let snapshots = self.clusters.values_mut().flat_map(|cluster| &mut cluster.snapshots.kept);
         snapshots.for_each(|snapshot| snapshot.servers.clear());
-        // The new fleet's first server registers itself. Server numbers continue where they were.
+        // The new fleet's first server registers itself. Server IDs continue from the old fleet.
         self.servers.clear();
-        // Their certificates name the old fleet. The first server adds its own host's operator, who
+        // The users' certificates name the old fleet. The first server adds its host's user, who
         // adds the others.
         self.operators.clear();
-        // Answers to callers of the old fleet.
+        // The stored replies belong to callers of the old fleet.
         self.replies.clear();
         self.reindex();
         self.add_audit_record(Action::new("muster restore", "RestoreFleet", message.clone()));
@@ -123,8 +126,8 @@ impl State {
         self.server_tokens.values_mut().for_each(|token| token.expires_ms = token.expires_ms.min(now_ms));
     }
 
-    /// The old fleet's servers are no members of the new one, and none may ask to be one with what
-    /// it has. The founder registers itself; numbers go on where they were.
+    /// Drops the old fleet's servers and server tokens. The new fleet's first server registers
+    /// itself, and server IDs continue from the old fleet.
     fn part_with_servers(&mut self) {
         self.servers.clear();
         self.server_tokens.clear();
@@ -133,15 +136,14 @@ impl State {
     }
 
     fn part_with_nodes(&mut self) {
-        // A machine that waited comes again by itself. One that was denied or locked is not to be
-        // forgotten.
+        // A pending machine enrols again by itself. Denied and locked machines must be kept.
         self.nodes.retain(|_, node| node.locked.is_some() || !matches!(node.standing, Standing::Pending { .. }));
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = unproven(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
             node.withdraw_jobs(|_| true, "the fleet was restored from a backup", self.now_ms);
         }
-        // Their keys were the old fleet's.
+        // These removals cannot be undone, because the keys belonged to the old fleet.
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
         self.rollback = None;
         // Nodes may have joined after the backup.
@@ -154,8 +156,8 @@ impl State {
     }
 }
 
-/// The identity without valid keys. It only remembers which keys it had, so that an operator can be
-/// told whether the machine still has one of them.
+/// Returns the identity with all keys invalidated. The old keys are only remembered, so that an
+/// approver can see whether a machine still has one of them.
 pub(crate) fn unproven(identity: &Identity) -> Identity {
     let next = identity.next.as_ref().map(|next| next.key);
     Identity {
@@ -171,13 +173,13 @@ pub(crate) fn unproven(identity: &Identity) -> Identity {
 }
 
 impl Node {
-    /// It holds a key that this fleet has bound to it. Not so after a restore, until its machine
-    /// has enrolled anew and an operator has approved it.
+    /// Checks whether the node has an identity key that this fleet has verified. This is `false`
+    /// after a restore, until the machine has enrolled again and a user has approved it.
     pub fn is_proven(&self) -> bool {
         self.identity.generation > 0
     }
 
-    /// The phase and message of a node that has no proven key.
+    /// Returns the phase and message of a node that has no verified key.
     pub(crate) fn while_unproven(&self) -> (Phase, String) {
         let text = "its record comes from a backup, and its machine has to prove anew who it is: its agent does so by \
                     itself, then approve the new entry with --replace";

@@ -1,5 +1,5 @@
-//! Lists every sealed secret of the state by name, in one place. A restore or a data key rotation
-//! re-encrypts all of them, and a test counts them.
+//! Enumerates every sealed secret in the state by name. A restore or a data key rotation
+//! re-encrypts all of them, and a test checks that the list is complete.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Refusal, State, TokenId, record::SealedSecret};
 
-/// Which sealed secret. With the secret's revision this is what its associated data is made of.
+/// The name of a sealed secret. The name and the secret's revision form its associated data.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SecretName {
     /// A private key of the fleet's PKI, by role or `root`.
@@ -22,7 +22,7 @@ pub enum SecretName {
     BootstrapToken(ClusterId, TokenId),
     /// The manifests of a cluster.
     Manifests(ClusterId),
-    /// The private key of a snapshot of a cluster's etcd, by its id.
+    /// The private key of one of a cluster's etcd snapshots, by key ID.
     SnapshotKey(ClusterId, String),
 }
 
@@ -41,7 +41,7 @@ impl fmt::Display for SecretName {
 }
 
 impl State {
-    /// All sealed secrets, in a fixed order.
+    /// Returns all sealed secrets, in a fixed order.
     pub fn secrets(&self) -> impl Iterator<Item = (SecretName, &SealedSecret)> {
         let fleet = self.fleet.iter().flat_map(|fleet| &fleet.keys);
         let fleet = fleet.map(|(role, secret)| (SecretName::FleetKey(role.clone()), secret));
@@ -63,8 +63,8 @@ impl State {
         fleet.chain(clusters).chain(tokens)
     }
 
-    /// Refuses secrets under a data key that no longer exists: nobody could decrypt them. The key
-    /// may have ended just after the proposer read it.
+    /// Rejects secrets that are sealed with a data key that no longer exists, because they could
+    /// never be decrypted. The key may have been retired just after the proposer read it.
     pub(crate) fn check_sealed<'a>(&self, secrets: impl IntoIterator<Item = &'a SealedSecret>) -> Result<(), Refusal> {
         let Some(fleet) = &self.fleet else { return Ok(()) };
         let lost = secrets.into_iter().find(|secret| !fleet.epochs.contains_key(&secret.sealed.epoch));
@@ -77,7 +77,7 @@ impl State {
         }
     }
 
-    /// The secret of that name, to be changed.
+    /// Returns a mutable reference to the named secret.
     pub(crate) fn secret_mut(&mut self, name: &SecretName) -> Option<&mut SealedSecret> {
         match name {
             SecretName::FleetKey(role) => self.fleet.as_mut()?.keys.get_mut(role),

@@ -1,5 +1,6 @@
-//! A snapshot: the active version, then the state as canonical JSON. The format is frozen: servers
-//! of two revisions write the same bytes, and each reads the other's.
+//! The state's encoding in a Raft snapshot: the active version, then the state as canonical JSON.
+//! The format is frozen, so servers of different releases write the same bytes and can read each
+//! other's snapshots.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -29,25 +30,25 @@ struct In {
     state: State,
 }
 
-/// A snapshot that can't be used.
+/// An error from encoding or decoding a snapshot.
 #[derive(Debug, Error)]
 pub enum SnapshotError {
-    /// Written by a newer binary.
+    /// The snapshot was written by a newer binary.
     #[error(transparent)]
     Version(#[from] Unknown),
-    /// Damaged, or not a snapshot.
+    /// The data is corrupt, or is not a snapshot.
     #[error("snapshot can't be read: {0}")]
     Damaged(String),
 }
 
 impl State {
-    /// The whole state as bytes. Equal states give equal bytes.
+    /// Serialises the whole state. Equal states produce equal bytes.
     pub fn to_snapshot(&self) -> Result<Vec<u8>, SnapshotError> {
         serde_json::to_vec(&Out { version: self.version, state: self })
             .map_err(|err| SnapshotError::Damaged(err.to_string()))
     }
 
-    /// The state that a snapshot holds.
+    /// Deserialises a state from a snapshot and rebuilds its indexes.
     pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
         let damaged = |err: serde_json::Error| SnapshotError::Damaged(err.to_string());
         let Head { version } = serde_json::from_slice(bytes).map_err(damaged)?;

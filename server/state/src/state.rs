@@ -1,4 +1,5 @@
-//! The state itself and the one way in: [`State::apply`], which hands each command to its rule.
+//! The replicated state and its single entry point, [`State::apply`], which dispatches each
+//! command.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,8 +22,8 @@ use crate::{
     weight::Weight,
 };
 
-/// When a command was proposed. Set in one place, by the proposing leader, from what a majority of
-/// the voters' clocks say; time never goes back in the state.
+/// The time at which a command was proposed. The leader derives it from the clocks of a quorum of
+/// voters. The state's time never decreases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stamp {
@@ -30,32 +31,31 @@ pub struct Stamp {
     pub now_ms: u64,
 }
 
-/// What a command changed, so that exactly the streams concerned wake.
+/// A notification of what a command changed, so that only the affected watchers wake up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// What a node is told, or what is shown of it.
+    /// A node's instructions or status changed.
     Node(NodeId),
-    /// A cluster's record.
+    /// A cluster's record changed.
     Cluster(ClusterId),
-    /// One of Muster's servers, or the data keys it holds.
+    /// A server's record, or the data keys that it holds, changed.
     Server(u64),
     /// An event was added.
     Event(u64),
-    /// The fleet's own record, its data keys, or what its servers found when they compared their
-    /// states.
+    /// The fleet's record, its data keys or the servers' state hashes changed.
     Fleet,
-    /// A token is forgotten. A list of the tokens no longer shows that it was there.
+    /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
-    /// Tokens, permits: something for the conductor to look at.
+    /// Something else that the controller reconciles changed, such as a token or a permit.
     Other,
 }
 
 /// The outcome of one command.
 #[derive(Debug)]
 pub struct Applied {
-    /// For whoever proposed it.
+    /// The reply for the proposer.
     pub reply: Result<Reply, Refusal>,
-    /// For everybody else.
+    /// The change notifications for watchers.
     pub changes: Vec<Change>,
 }
 
@@ -69,65 +69,64 @@ pub(crate) struct StoredReply {
     pub(crate) reply: Result<Reply, Refusal>,
 }
 
-/// All that is replicated.
+/// The complete replicated state of a fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct State {
-    /// The version in force: what an entry of the log may hold, and what it does. A snapshot begins
-    /// with it.
+    /// The active state version, which determines what a log entry may contain and how it is
+    /// applied. It is stored at the start of a snapshot.
     #[serde(skip)]
     pub version: Version,
-    /// The latest stamp seen. Never goes back.
+    /// The state's time: the latest command timestamp, in Unix milliseconds. It never decreases.
     pub now_ms: u64,
-    /// How far that time is ahead of the servers' clock, in milliseconds.
+    /// How far the state's time is ahead of the servers' clock, in milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub clock_lead_ms: u64,
-    /// The installation, once founded.
+    /// The fleet's own record, once the fleet is initialised.
     pub fleet: Option<Fleet>,
-    /// Clusters by id.
+    /// The clusters, by ID.
     pub clusters: BTreeMap<ClusterId, Cluster>,
-    /// Machines by id.
+    /// The machines, by ID.
     pub nodes: BTreeMap<NodeId, Node>,
-    /// Machines that were removed or denied, by the id they had.
+    /// The machines that were removed or denied, by their former ID.
     pub removed_nodes: BTreeMap<NodeId, RemovedNode>,
-    /// SHA-256 of the lasting keys that were seen in two machines.
+    /// The SHA-256 digests of device keys that were seen on two machines.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) copied_lasting_keys: BTreeSet<Digest>,
-    /// The latest certificate expiry of any node that is gone, in Unix milliseconds.
+    /// The latest certificate expiry of any removed node, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) left_certified_until_ms: u64,
-    /// Set once a machine has proved that this data was rolled back.
+    /// The evidence of a rollback, once a machine has proved that the data was rolled back.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rollback: Option<Rollback>,
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) queue_events: QueueEvents,
-    /// Enrolment tokens by public id.
+    /// The enrolment tokens, by public ID.
     pub enrolment_tokens: BTreeMap<TokenId, EnrolmentToken>,
-    /// Bootstrap tokens by public id.
+    /// The bootstrap tokens, by public ID.
     pub bootstrap_tokens: BTreeMap<TokenId, BootstrapToken>,
-    /// Number of the last task or order. The jobs themselves stand on their nodes.
+    /// The last job number that was assigned. The jobs themselves are stored in their nodes.
     pub last_job: u64,
-    /// Muster's own servers by number.
+    /// Muster's own servers, by ID.
     pub servers: BTreeMap<u64, ServerRecord>,
-    /// The highest number that a server ever had; none is used twice.
+    /// The highest server ID that was ever assigned. IDs are never reused.
     pub last_server: u64,
-    /// Tokens for servers that ask to join, by public id.
+    /// The tokens with which servers can request to join, by public ID.
     pub server_tokens: BTreeMap<TokenId, ServerToken>,
-    /// Who commands the fleet, by name. Those who were revoked stay, so that their keys never count
-    /// again.
+    /// The users, by name. Revoked users are kept, so that their keys are never accepted again.
     pub operators: BTreeMap<String, Operator>,
-    /// What voters said of their states, by the last entry of each window.
+    /// The voters' state hashes, by the index of the last log entry of each window.
     pub comparisons: BTreeMap<u64, Comparison>,
     /// The latest events, oldest first.
     pub events: VecDeque<Event>,
-    /// Sequence of the last event.
+    /// The sequence number of the last event.
     pub last_event: u64,
-    /// Who did what, and who was given which secret.
+    /// The audit log's head and latest records.
     pub audit: AuditLog,
     pub(crate) replies: BTreeMap<String, StoredReply>,
-    /// How large the state is.
+    /// The measured size of the state.
     pub(crate) weight: Weight,
-    /// The same keys by age, rebuilt from `replies`.
+    /// The keys of `replies`, ordered by age. Rebuilt from `replies`.
     #[serde(skip)]
     pub(crate) replies_by_age: BTreeSet<(u64, String)>,
     /// Indexes of the nodes, rebuilt from `nodes`.
@@ -137,17 +136,17 @@ pub struct State {
     pub(crate) changes: Vec<Change>,
 }
 
-/// What a command may know besides its own input.
+/// The context in which a command is applied.
 #[derive(Clone, Copy, Debug)]
 pub struct Context {
-    /// The state's time while the command runs.
+    /// The state's time while the command runs, in Unix milliseconds.
     pub now_ms: u64,
-    /// Bytes that a snapshot may have.
+    /// The maximum size of a snapshot, in bytes.
     pub(crate) room: u64,
 }
 
 impl State {
-    /// Carries out one committed command.
+    /// Applies one committed command, and returns its reply and change notifications.
     pub fn apply(&mut self, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
         self.apply_within(limits::STATE_BYTES_MAX, stamp, envelope)
     }
@@ -181,8 +180,8 @@ impl State {
         reply
     }
 
-    /// Every command passes here: its version and the size of the state are checked, its own rule
-    /// is applied, and what it changed is noted for the audit log.
+    /// Executes a command: checks its version and the state size, applies it, and writes the audit
+    /// record if it changed anything.
     fn carry_out(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
         self.check_version(&command)?;
         self.check_room(&command, context)?;
@@ -201,7 +200,7 @@ impl State {
         Ok(reply)
     }
 
-    /// Drops replies that are too old, and the oldest of too many.
+    /// Drops stored replies that have expired, and the oldest ones if there are too many.
     fn forget_replies(&mut self) {
         while let Some((at_ms, key)) = self.replies_by_age.first() {
             let is_old = self.now_ms.saturating_sub(*at_ms) >= limits::REPLY_KEPT_MS;
@@ -213,31 +212,31 @@ impl State {
         }
     }
 
-    /// Rebuilds what is not stored but follows from what is.
+    /// Rebuilds the derived indexes, which are not stored.
     pub(crate) fn reindex(&mut self) {
         self.replies_by_age = self.replies.iter().map(|(key, stored)| (stored.at_ms, key.clone())).collect();
         self.index = Index::of(&self.nodes, &self.removed_nodes);
     }
 
-    /// The node of that name in that cluster, without a walk through all of them.
+    /// Looks up a node by cluster and name, using the index.
     pub fn node_named(&self, cluster: &ClusterId, name: &NodeName) -> Option<&Node> {
         self.nodes.get(self.index.by_name(cluster, name)?)
     }
 
-    /// The name that the current cluster file gives to a machine that waits for approval.
+    /// Returns the name that the current cluster file assigns to a pending machine, if any.
     pub fn named_for(&self, node: &Node) -> Option<&NodeName> {
         let Standing::Pending { suggested: Some(to), .. } = &node.standing else { return None };
         let (pool, named) = self.clusters.get(&to.cluster)?.spec.named_node(to.name.as_ref()?)?;
         (pool.name == to.pool && node.facts.fit(&named.selector)).then_some(&named.name)
     }
 
-    /// The node that has, is about to have, or had that key.
+    /// Returns the node whose current, next or previous key is `key`.
     pub fn node_of_key(&self, key: &Digest) -> Option<&Node> {
         self.nodes.get(self.index.by_key(key)?)
     }
 
-    /// Whether a node's current key has a certificate that begins with this leaf and intermediate
-    /// (DER).
+    /// Checks whether the node with this key has a current certificate whose chain starts with this
+    /// leaf and intermediate (DER).
     pub fn has_issued(&self, key: &Digest, chain: [&[u8]; 2]) -> bool {
         let issued = self.node_of_key(key).and_then(|node| node.identity.certificate.as_ref());
         issued.is_some_and(|issued| issued.chain.iter().map(|der| der.0.as_slice()).take(2).eq(chain))
@@ -251,27 +250,28 @@ impl State {
         reply
     }
 
-    /// The cluster, or the refusal that names it.
+    /// Returns the cluster with the given ID, or [`Refusal::NotFound`].
     pub fn cluster(&self, id: &ClusterId) -> Result<&Cluster, Refusal> {
         self.clusters.get(id).ok_or_else(|| Refusal::not_found("cluster", id))
     }
 
-    /// The cluster of that name.
+    /// Returns the cluster with the given name.
     pub fn cluster_named(&self, name: &str) -> Option<&Cluster> {
         self.clusters.values().find(|cluster| cluster.spec.name == name)
     }
 
-    /// The node, or the refusal that names it.
+    /// Returns the node with the given ID, or [`Refusal::NotFound`].
     pub fn node(&self, id: &NodeId) -> Result<&Node, Refusal> {
         self.nodes.get(id).ok_or_else(|| Refusal::not_found("node", id))
     }
 
-    /// Nodes that belong to a cluster.
+    /// Returns the nodes that belong to a cluster.
     pub fn nodes_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// Returns the control planes of a cluster that have joined, are proven and are not locked.
+    /// Returns the control planes of a cluster that have joined, have a verified key and are not
+    /// locked.
     pub fn joined_control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.filter(|node| node.locked.is_none() && node.is_proven() && node.has_joined())
@@ -302,15 +302,15 @@ impl State {
         self.event(warning, reason, message, cluster, Some(id.clone()));
     }
 
-    /// Recomputes where a node is after something about it changed, and wakes its stream.
+    /// Recomputes a node's phase after a change, and wakes its stream.
     pub(crate) fn touch(&mut self, id: &NodeId) {
         if let Some(view) = self.nodes.get(id).map(|node| self.phase_of(node)) {
             self.show(id, view);
         }
     }
 
-    /// Recomputes all nodes of a cluster, and wakes only those whose phase or message has changed.
-    /// Ten thousand streams must not wake because one node made progress.
+    /// Recomputes the phases of all nodes of a cluster, and wakes only those whose phase or message
+    /// has changed. One node's progress must not wake 10,000 streams.
     pub(crate) fn refresh_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let moved: Vec<_> = self
@@ -343,7 +343,8 @@ impl State {
         }
         node.message = message;
         let text = entered.then(|| node_phase::event_text(node));
-        // The record's own id: changes and events would keep the command's copy of it alive.
+        // Clone the record's own ID, so that changes and events do not keep the command's
+        // allocation alive.
         let id = &node.id.clone();
         self.changes.push(Change::Node(id.clone()));
         if let Some(text) = text {
@@ -355,7 +356,7 @@ impl State {
         }
     }
 
-    /// Gives a server another standing.
+    /// Sets a server's desired role.
     pub(crate) fn set_standing(&mut self, server: u64, standing: ServerStanding, context: Context) {
         if let Some(server) = self.servers.get_mut(&server) {
             server.standing = standing;
@@ -363,7 +364,7 @@ impl State {
         }
     }
 
-    /// Marks a bootstrap token as no longer needed; the leader deletes it if the cluster knows it.
+    /// Marks a bootstrap token as no longer needed, so that the leader deletes its Secret.
     pub(crate) fn end_bootstrap_token(&mut self, id: &TokenId) {
         if let Some(token) = self.bootstrap_tokens.get_mut(id) {
             let shown = token.differs.take().and(token.purpose.node().cloned());
@@ -373,7 +374,7 @@ impl State {
                 ended @ (BootstrapTokenState::Ending | BootstrapTokenState::Deleted) => ended,
             };
             self.changes.push(Change::Other);
-            // Its node's message mentioned this token.
+            // The node's status message mentioned this token.
             shown.iter().for_each(|node| self.touch(node));
         }
     }

@@ -1,13 +1,16 @@
-//! Is a machine that waits a node that has lost its keys, or another machine with the same marks?
+//! Decides whether a pending machine is a known node that lost its keys, or another machine with
+//! the same hardware identifiers.
 //!
-//! Marks (UUID, serial number, MAC addresses) are claims, and makers give one to many boards. So:
+//! Hardware identifiers (UUID, serial number, MAC addresses) are unverified, and vendors sometimes
+//! give many boards the same one. The rules are:
 //!
-//! - Another UUID and another serial number are another machine, whatever else is the same.
-//! - A mark that two nodes show identifies neither.
-//! - A node that is attached is probed. An answer means two machines, and silence that its machine
-//!   has gone, unless a link to its cluster shows that its Node is Ready.
-//! - What other machines in the queue claim takes nothing from a machine that shows all the marks
-//!   of its node.
+//! - A different UUID and a different serial number mean a different machine, whatever else
+//!   matches.
+//! - An identifier that two nodes share identifies neither.
+//! - A connected node is probed. An answer means that there are two machines. No answer means that
+//!   the node's machine is gone, unless the cluster's API shows its Node as Ready.
+//! - Claims by other pending machines do not affect a machine that has all the identifiers of its
+//!   node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,30 +21,30 @@ use crate::{
     record::{LinkCondition, Node, Standing},
 };
 
-/// A node that a waiting machine looks like.
+/// An existing node that a pending machine resembles.
 #[derive(Clone, Copy, Debug)]
 pub struct Twin<'a> {
-    /// The node.
+    /// The existing node.
     pub node: &'a Node,
-    /// What is the same: `UUID`, `serial number`, `MAC address`, or `name` of a record from a
-    /// backup.
+    /// The attribute that matches: `UUID`, `serial number`, `MAC address`, or `name` for a record
+    /// from a backup.
     pub what: &'static str,
-    /// Whether the waiting machine is taken for this node's machine.
+    /// Whether the pending machine is considered to be this node's machine.
     pub likeness: Likeness,
 }
 
-/// What a machine is to its [`Twin`].
+/// The relation between a pending machine and the node that it resembles (its [`Twin`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Likeness {
     /// The node has been probed and has not answered yet.
     Probed,
-    /// The node has answered: they are two machines.
+    /// The node has answered, so these are two different machines.
     Another,
-    /// The node is silent, but its cluster says that its Node is Ready.
+    /// The node is unreachable, but its Node object is still Ready.
     ReadyInCluster,
-    /// The node is silent, and the marks say that this is its machine.
+    /// The node is unreachable, and the hardware identifiers show that this is its machine.
     Same,
-    /// The node is silent, and the marks are not enough.
+    /// The node is unreachable, and the hardware identifiers are inconclusive.
     Unclear,
 }
 
@@ -53,24 +56,26 @@ fn marks(facts: &Facts) -> BTreeSet<Mark> {
     Mark::of(facts).collect()
 }
 
-/// Whether both have exactly the same marks.
+/// Checks whether two machines have exactly the same hardware identifiers.
 pub(crate) fn same_marks(one: &Facts, other: &Facts) -> bool {
     marks(one) == marks(other)
 }
 
-/// Another UUID and another serial number.
+/// Checks whether both the UUID and the serial number differ, which proves that these are two
+/// machines.
 pub(crate) fn are_two_machines(one: &Facts, other: &Facts) -> bool {
     differs(&one.uuid, &other.uuid) && differs(&one.serial, &other.serial)
 }
 
-/// They have a mark in common, and may be one machine.
+/// Checks whether two sets of facts share a hardware identifier and may describe the same machine.
 pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
     !are_two_machines(one, other) && !marks(one).is_disjoint(&marks(other))
 }
 
 impl State {
-    /// The nodes that are the only one with some mark of this hardware, ordered by id, each with
-    /// the kind of that mark. After a restore, also the node that the machine remembers being.
+    /// Returns the nodes that uniquely own one of the hardware identifiers in `facts`, ordered by
+    /// ID, each with the kind of identifier. After a restore, also includes the node that the
+    /// machine reports as its previous identity.
     pub(crate) fn twins(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
         let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.is_proven());
         let mut found = BTreeMap::new();
@@ -85,15 +90,16 @@ impl State {
         found.into_values().collect()
     }
 
-    /// Machines that wait and may be this hardware, by id.
+    /// Returns the pending machines that may be this hardware, ordered by ID.
     pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
-        // Mostly nobody waits, and this is asked at each hello.
+        // This runs at every hello, and usually no machine is pending.
         let marks = self.index.has_claims().then(|| Mark::of(facts)).into_iter().flatten();
         let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.claiming(&mark)).collect();
         ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
     }
 
-    /// The node that a machine looks like; `None` if there is none, or the machine does not wait.
+    /// Returns the node that a pending machine resembles. Returns `None` if there is none or the
+    /// machine is not pending.
     pub fn twin_of(&self, machine: &Node) -> Option<Twin<'_>> {
         let Standing::Pending { suggested, .. } = &machine.standing else { return None };
         let twins = self.twins(&machine.facts);
@@ -119,8 +125,8 @@ impl State {
         Some(Twin { node, what, likeness })
     }
 
-    /// A worker that has joined, and whose Node is Ready by a link that is up. A control plane is
-    /// protected by its member of etcd.
+    /// Checks whether the node is a joined worker whose Node is Ready according to a connected
+    /// link. Control planes are excluded, because their etcd member protects them from replacement.
     pub(crate) fn is_ready_in_cluster(&self, node: &Node) -> bool {
         let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
         let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
@@ -128,8 +134,9 @@ impl State {
         is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// Whether the marks identify the machine as the node: all are equal, or more kinds of marks
-    /// match than differ. A mark that a third machine also has does not count as a match.
+    /// Checks whether the hardware identifiers show that the machine is the node: all are equal, or
+    /// more kinds match than differ. An identifier that a third machine also has does not count as
+    /// a match.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
         let (own, known) = (marks(&machine.facts), marks(&node.facts));
         let is_theirs = |mark: &&Mark| self.index.showing(mark).chain(self.index.claiming(mark)).nth(2).is_none();
@@ -139,16 +146,16 @@ impl State {
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
     }
 
-    /// The worker that a waiting machine would become again if it were approved. It has lost its
-    /// keys, as a diskless machine does at each reboot. Control planes are excluded: each has an
-    /// etcd member and needs an operator's attention. So is a node whose lasting key it lacks.
+    /// Returns the worker that a pending machine would resume as if it were approved, after losing
+    /// its keys as a diskless machine does at each reboot. Control planes are excluded, because
+    /// their etcd member needs a user's attention. So is a node whose device key the machine lacks.
     pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
         let Twin { node, likeness, .. } = self.twin_of(machine)?;
         (likeness == Likeness::Same && node.may_return() && !self.lacks_lasting_key(machine, node)).then_some(node)
     }
 
-    /// A warning for a node that has the machine-id of another one, with what to do. It holds
-    /// nobody back: Kubernetes itself does not need the id to be unique.
+    /// Returns a warning, with the fix, if the node has the same machine-id as another. This blocks
+    /// nothing, because Kubernetes does not need the ID to be unique.
     pub fn shared_machine_id(&self, node: &Node) -> Option<String> {
         let all = self.index.with_machine_id(&node.facts.machine_id).filter_map(|id| self.nodes.get(id));
         let other = all.filter(|other| other.is_proven()).find(|other| other.id != node.id)?;
@@ -160,14 +167,15 @@ impl State {
         ))
     }
 
-    /// Adds that warning as an event.
+    /// Emits a warning event if the node has the same machine-id as another.
     pub(crate) fn warn_of_machine_id(&mut self, id: &NodeId) {
         if let Some(warning) = self.nodes.get(id).and_then(|node| self.shared_machine_id(node)) {
             self.node_event(true, Reason::DuplicateHardware, warning, id);
         }
     }
 
-    /// Records that a node's agent has answered, so no waiting machine with its marks is that node.
+    /// Records that a node's agent has responded, so no pending machine with its hardware
+    /// identifiers can be that node.
     pub(crate) fn note_answer(&mut self, id: &NodeId) {
         for waiting in self.wake_waiting_like(id) {
             let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
@@ -175,8 +183,8 @@ impl State {
         }
     }
 
-    /// Wakes the waiting machines with a node's marks, because their display depends on whether it
-    /// is attached. Returns their ids.
+    /// Wakes the pending machines that have a node's hardware identifiers, because their status
+    /// depends on whether the node is connected. Returns their IDs.
     pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
         let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
         let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
@@ -185,12 +193,13 @@ impl State {
     }
 }
 
-/// The most entries in `other_than`. A real machine looks like one or two nodes; a stranger may
-/// claim the marks of many.
+/// The maximum number of entries in `other_than`. A real machine resembles 1 or 2 nodes, but an
+/// unapproved client may claim the identifiers of many.
 const OTHER_THAN_MAX: usize = 16;
 
 impl Node {
-    /// A worker whose machine is not there, and may come back with other keys.
+    /// Checks whether the node is a disconnected, unlocked worker whose machine may re-enrol with
+    /// new keys.
     pub(crate) fn may_return(&self) -> bool {
         !self.is_control_plane() && self.is_proven() && self.locked.is_none() && self.attached.is_none()
     }

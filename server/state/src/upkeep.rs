@@ -1,5 +1,5 @@
-//! When it is checked that what Muster has set is still so, and what follows from a check: once a
-//! day, and whenever a machine says another version. docs/clusters.md has the rules.
+//! Schedules drift checks and records their results. The settings that Muster manages are checked
+//! once a day, and whenever a machine reports a new version. See docs/clusters.md.
 
 use muster_cluster::{
     claim,
@@ -17,19 +17,19 @@ const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
-/// While control planes run different versions, somebody is upgrading them, and none is restarted.
-/// After this long that upgrade is taken to rest.
+/// How long after a version change a manual upgrade is assumed to be stalled. Until then, no
+/// control plane is restarted while the control planes run different versions.
 const UPGRADE_RESTS_MS: u64 = 10 * MINUTE_MS;
-/// Nor is one restarted this soon after any machine has changed, or while one joins: kubeadm fails
-/// if the API is away.
+/// How long after any machine has changed no control plane is restarted. None is restarted during a
+/// join either, because kubeadm fails if the API is unavailable.
 const QUIET_MS: u64 = 20_000;
 
-/// How an event begins that tells of a repair.
+/// The prefix of events that report corrected drift.
 pub(crate) const SET_AGAIN: &str = "what was set had been undone, and is set again";
 
 impl State {
-    /// Returns what the leader must reconcile in the cluster's API, if that is due. In an imported cluster
-    /// Muster has removed no binding and left out no add-on.
+    /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
+    /// In an imported cluster, Muster has not removed any binding or omitted any add-on.
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
         let times = cluster.upkeep.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
@@ -47,8 +47,8 @@ impl State {
         })
     }
 
-    /// Some Nodes whose labels and taints are to be checked, if there are any. A change of their
-    /// pool comes first: ask [`State::relabel_due`] before.
+    /// Returns the next batch of Nodes whose labels and taints are due for a drift check, if any.
+    /// Call [`State::relabel_due`] first, because changes to a pool take precedence.
     pub fn labels_due(&self, cluster: &Cluster, now_ms: u64) -> Option<Relabel> {
         if cluster.safety_pause().is_some() {
             return None;
@@ -66,7 +66,8 @@ impl State {
         Some(Relabel { nodes, ..relabel })
     }
 
-    /// What a machine is to check on itself, if that is due and nothing is in the way.
+    /// Returns the settings that a machine must check on itself, if a check is due and nothing
+    /// blocks it.
     pub fn machine_due(&self, node: &Node, now_ms: u64) -> Option<MachineSettings> {
         let cluster = self.clusters.get(&node.placement().filter(|_| node.upkeep.settings.is_outdated())?.cluster)?;
         let patches = cluster.spec.patches(node.steps.iter().any(|step| step.kind == JobKind::Init)).to_owned();
@@ -87,7 +88,7 @@ impl State {
             .then_some(settings)
     }
 
-    /// Whether static Pods of this control plane may be restarted now.
+    /// Checks whether this control plane's static Pods may be restarted now.
     fn may_restart(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
         let ago_ms = |node: &Node| now_ms.saturating_sub(node.upkeep.settings.changed_ms);
@@ -101,12 +102,12 @@ impl State {
             && self.hindrance(node, JobKind::KeepControlPlane, false).is_none()
     }
 
-    /// Calls for checks if a machine that has joined says in its new report that it has changed.
+    /// Schedules drift checks if a joined machine's new preflight report shows a change.
     pub(crate) fn note_report(&mut self, id: &NodeId, new: &Preflight) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(id).filter(|node| node.has_joined()) else { return };
         let Some(old) = &node.preflight else { return };
-        // An API server's version is first told after the join, which has set everything.
+        // An API server's version is first reported after the join, which has applied all settings.
         let is_upgraded = old.api_server_version != new.api_server_version && !old.api_server_version.is_empty();
         let has_changed = is_upgraded
             || new.upgraded_ms > old.upgraded_ms
@@ -115,7 +116,7 @@ impl State {
         if has_changed || lacks_authority(new) {
             node.upkeep.settings.changed_ms = now_ms;
         }
-        // A worker's word causes no work but for that worker.
+        // A worker's report triggers checks only for that worker.
         let place = node.placement().filter(|_| has_changed && node.is_control_plane());
         if let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) {
             cluster.upkeep.settings.changed_ms = now_ms;
@@ -136,8 +137,8 @@ impl State {
         }
     }
 
-    /// Notes that labels and taints of these Nodes were checked. Gives the earliest time at which
-    /// one of them was last known to be right.
+    /// Records that the labels and taints of these Nodes were checked. Returns the earliest time at
+    /// which one of them was last known to be correct.
     pub(crate) fn note_labels_checked(&mut self, cluster: &ClusterId, names: &[NodeName], at_ms: u64) -> Option<u64> {
         let note = |name: &NodeName| {
             let node = self.nodes.get_mut(self.index.by_name(cluster, name)?)?;
@@ -147,7 +148,8 @@ impl State {
         names.iter().filter_map(note).min()
     }
 
-    /// The beginning of an event about something that was last known to be right at that time.
+    /// Returns the start of an event message about corrected drift in a setting that was last known
+    /// to be correct at `last_ms`.
     pub(crate) fn set_again_since(&self, last_ms: u64) -> String {
         let span = match self.now_ms.saturating_sub(last_ms).div_ceil(MINUTE_MS).max(1) {
             minutes @ ..120 => format!("{minutes} min"),
@@ -157,7 +159,7 @@ impl State {
     }
 }
 
-/// Whether that job checks its own machine.
+/// Checks whether the job is a drift check of its own machine.
 pub(crate) fn is_of_machine(job: &Job) -> bool {
     matches!(job.task(), Some(Task::KeepMachine(_)))
 }

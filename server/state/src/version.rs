@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Command, Refusal, State, record::ServerRecord};
 
-/// A version. Zero: none yet, before a fleet is founded.
+/// A version of the replicated state. It is 0 until the fleet is initialised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Version(pub u8);
@@ -34,13 +34,13 @@ type Uses = fn(&Command) -> bool;
 /// the version that is recorded in each log entry.
 const CAME_WITH: &[(Version, Uses)] = &[];
 
-/// The newest version that this program applies.
+/// Returns the newest state version that this binary supports.
 #[must_use]
 pub fn newest() -> Version {
     played::newest().unwrap_or(NEWEST)
 }
 
-/// The version that a program must know to read and apply this command.
+/// Returns the state version that a server must support to read and apply this command.
 #[must_use]
 pub fn needed(command: &Command) -> Version {
     let used = CAME_WITH.iter().chain(played::CAME_WITH).filter(|(_, uses)| uses(command));
@@ -60,25 +60,26 @@ impl Version {
     /// Checks that this binary supports the version.
     ///
     /// # Errors
-    /// [`Unknown`].
+    /// Returns [`Unknown`] if the version is newer than [`newest`].
     pub fn check(self) -> Result<(), Unknown> {
         if self > newest() { Err(Unknown(self)) } else { Ok(()) }
     }
 }
 
-/// How far the upgrade of a fleet is.
+/// The progress of an upgrade of the fleet's servers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Upgrade {
-    /// No server knows a newer version than the one in force.
+    /// No server supports a newer state version than the active one.
     None,
-    /// Some do. These servers do not.
+    /// Some servers support a newer state version, but the listed ones do not.
     Waits(BTreeSet<u64>),
-    /// All know this one: it can be put in force.
+    /// All servers support this version, so it can be activated.
     Ready(Version),
 }
 
 impl State {
-    /// How far the upgrade of the servers is, by what each said when it started.
+    /// Returns the progress of the servers' upgrade, based on the versions that they reported at
+    /// startup.
     pub fn upgrade(&self) -> Upgrade {
         let members = || self.servers.values().filter(|server| server.standing.is_member());
         let is_behind = |server: &&ServerRecord| server.knows <= self.version;
@@ -91,11 +92,11 @@ impl State {
         }
     }
 
-    /// Refuses a command that some server may not be able to apply yet. The proposer checks this
-    /// first, so that such a command never enters the log.
+    /// Checks that the command's state version is active. The proposer checks this first, so that a
+    /// command that some server cannot apply never enters the log.
     ///
     /// # Errors
-    /// [`Refusal::NotYet`].
+    /// Returns [`Refusal::NotYet`] if the command needs a newer version.
     pub fn check_version(&self, command: &Command) -> Result<(), Refusal> {
         let needed = needed(command);
         if needed <= self.version.max(FIRST) {
@@ -105,9 +106,9 @@ impl State {
     }
 }
 
-/// Lets a test process act as the program before or after an upgrade, by setting the newest version
-/// that it knows. In these tests, renewing an enrolment token belongs to the version after
-/// [`NEWEST`].
+/// Lets a test process simulate the binary before or after an upgrade, by setting the newest
+/// version that it supports. In these tests, renewing an enrolment token belongs to the version
+/// after [`NEWEST`].
 #[cfg(all(feature = "testing", debug_assertions))]
 mod played {
     use std::sync::LazyLock;

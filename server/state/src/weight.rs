@@ -1,10 +1,10 @@
-//! Limits the size of the state. A snapshot holds all of it, and no server reads or writes a
-//! snapshot above a limit. A larger state would stop every server at the same log entry, and again
-//! at each start. So commands that add to the state are refused long before that, and commands that
-//! shrink it never are.
+//! Limits the size of the state. A snapshot holds the whole state, and servers do not read or write
+//! snapshots above a size limit. A larger state would stop every server at the same log entry, and
+//! again at each restart. Commands that grow the state are therefore rejected well below that
+//! limit, and commands that shrink it never are.
 //!
-//! The size is measured at points that depend only on the log, and is itself part of the state. So
-//! all replicas refuse the same commands.
+//! The size is measured at points that depend only on the log, and is itself part of the state, so
+//! all replicas reject the same commands.
 
 mod json_length;
 
@@ -13,34 +13,36 @@ use serde::{Deserialize, Serialize};
 use self::json_length::bytes_of;
 use crate::{Command, Refusal, State, limits, state::Context};
 
-/// What is known of the size of the state.
+/// The last measurement of the state's size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Weight {
-    /// Bytes that it had when it was weighed last.
+    /// The size at the last measurement, in bytes.
     bytes: u64,
-    /// Time at which it was weighed, milliseconds since 1970.
+    /// When the size was last measured, in Unix milliseconds.
     at_ms: u64,
-    /// Bytes of the commands that have changed something since, by [`State::counted_bytes`].
+    /// The total size of the commands that have changed the state since then, as counted by
+    /// [`State::counted_bytes`].
     since: u64,
 }
 
-/// What a command does to the size of the state. This decides up to which size it is accepted.
+/// A command's effect on the state size, which determines up to which size the command is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// It adds a record for an unknown machine without a token.
+    /// The command adds a record for an unknown machine without a token.
     Unasked,
-    /// There will be more of something.
+    /// The command adds records.
     Adds,
-    /// What is there changes; it may become a little longer.
+    /// The command changes existing records, which may grow slightly.
     Changes,
-    /// It removes something, locks somebody out, or concerns the few servers. It is always
+    /// The command removes something, revokes access, or concerns the few servers. It is always
     /// accepted.
     Spares,
 }
 
 impl Effect {
-    /// The largest state in which it is accepted, if a snapshot may have `room` bytes.
+    /// Returns the largest state size at which the command is accepted, for a snapshot limit of
+    /// `room` bytes.
     fn limit(self, room: u64) -> u64 {
         match self {
             Self::Unasked => room / 4,
@@ -70,13 +72,13 @@ impl Effect {
 }
 
 impl State {
-    /// Refuses a command for which the state is too large.
+    /// Rejects a command if the state is too large for it.
     pub(crate) fn check_room(&mut self, command: &Command, Context { now_ms, room }: Context) -> Result<(), Refusal> {
         if self.weight.bytes <= Effect::Unasked.limit(room) {
             return Ok(());
         }
         let limit = Effect::of(command, self).limit(room);
-        // Something may have been taken away since.
+        // The state may have shrunk since the last measurement.
         if self.weight.bytes > limit && now_ms.saturating_sub(self.weight.at_ms) >= limits::WEIGHED_AGAIN_MS {
             self.weigh(now_ms);
         }
@@ -84,18 +86,19 @@ impl State {
         if bytes > limit { Err(Refusal::NoRoom { bytes, limit }) } else { Ok(()) }
     }
 
-    /// How much a command counts towards the next measurement. One that adds no record counts a
-    /// quarter, as long as the state is below all limits.
+    /// Returns how many bytes a command counts towards the next measurement. A command that adds no
+    /// record counts a quarter of its size, as long as the state is below all limits.
     pub(crate) fn counted_bytes(&self, command: &Command, Context { room, .. }: Context) -> u64 {
         let has_room = self.weight.bytes <= Effect::Unasked.limit(room);
         let adds = matches!(command.effect(), Effect::Unasked | Effect::Adds);
         if has_room && !adds { bytes_of(command) / 4 } else { bytes_of(command) }
     }
 
-    /// Notes that a command of so many bytes has changed something.
+    /// Records that a command of `bytes` bytes has changed the state, and measures the state again
+    /// if that is due.
     pub(crate) fn note_change(&mut self, bytes: u64, Context { now_ms, room }: Context) {
         self.weight.since = self.weight.since.saturating_add(bytes);
-        // Measured rarely enough that it costs almost nothing compared with those commands.
+        // Measure rarely enough that the cost is negligible compared with those commands.
         if self.weight.since >= (room / 64).max(self.weight.bytes / 16) {
             self.weigh(now_ms);
         }
@@ -111,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_counts_less_only_while_no_limit_is_near() {
+    fn change_is_discounted_only_below_all_limits() {
         let command = Command::from(crate::command::LockNode { node: "n".into(), reason: "x".repeat(400) });
         let (mut state, context) = (State::default(), Context { now_ms: 0, room: 128 * 1024 });
         assert_eq!(state.counted_bytes(&command, context), bytes_of(&command) / 4);

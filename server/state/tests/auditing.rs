@@ -1,4 +1,4 @@
-//! The audit log: what goes into it, who can't fill it, and that it can be checked.
+//! Tests of the audit log: which commands are recorded, flood protection, and the hash chain.
 
 use muster_state::{
     CommandEnvelope, Digest, Refusal, Request,
@@ -21,7 +21,7 @@ fn latest(world: &World) -> (u64, String) {
 }
 
 #[test]
-fn what_an_operator_does_is_recorded_once_and_a_refusal_is_not() {
+fn user_action_is_audited_once_and_rejection_is_not() {
     let mut world = World::new();
     let node = world.worker(1);
     let before = latest(&world).0;
@@ -37,9 +37,9 @@ fn what_an_operator_does_is_recorded_once_and_a_refusal_is_not() {
     assert_eq!(latest(&world).0, count);
 }
 
-/// Every record names the one before by the hash of its line.
+/// Each record contains the hash of the previous record's line.
 #[test]
-fn the_records_are_a_chain_that_ends_at_the_head() {
+fn audit_records_form_hash_chain() {
     let mut world = World::busy();
     for number in 0..limits::AUDIT_RECORDS_IN_STATE {
         world.state.apply(
@@ -64,7 +64,7 @@ fn token(id: &str) -> CreateEnrolmentToken {
 }
 
 #[test]
-fn machines_that_nobody_let_in_add_nothing() {
+fn unapproved_machines_add_no_audit_records() {
     let mut world = World::new();
     let waits = world.token("q", "queue", None, 3);
     let before = latest(&world);

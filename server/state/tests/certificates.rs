@@ -1,4 +1,4 @@
-//! Renewals of control planes' certificates, and the permit that keeps them apart.
+//! Tests of control plane certificate renewal and the permit that serializes it.
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind, DEFAULT_LIFE_MS};
 use muster_state::{
@@ -36,7 +36,7 @@ pub(crate) fn ask(force: bool) -> RenewCertificates {
     RenewCertificates { cluster: "c1".into(), force }
 }
 
-/// Three control planes whose certificates are due.
+/// Returns a cluster with 3 control planes whose certificates are due for renewal.
 fn formed() -> World {
     let mut world = World::busy();
     world.settle();
@@ -57,7 +57,7 @@ fn leave(world: &mut World, id: &NodeId) {
 }
 
 #[test]
-fn one_control_plane_is_renewed_at_a_time_and_etcd_is_not_joined_beside_it() {
+fn renewals_are_serialized_and_exclude_etcd_joins() {
     let (mut world, [one, two, _]) = (formed(), planes());
     let fourth = world.control_plane(7, "cp4");
     world.advance_to(&fourth, JobKind::JoinPrepare);
@@ -77,7 +77,7 @@ fn one_control_plane_is_renewed_at_a_time_and_etcd_is_not_joined_beside_it() {
 }
 
 #[test]
-fn a_control_plane_that_is_down_holds_the_others_back_until_they_run_out_or_are_forced_for_an_hour() {
+fn down_control_plane_blocks_renewal_until_expiry_or_force() {
     let (mut world, [one, two, three]) = (formed(), planes());
     says(&mut world, &three, 80, &["kube-apiserver"]);
     assert_eq!(hindrance(&world, &one), Some(Hindrance::Down("cp3".into(), "its kube-apiserver does not run".into())));
@@ -93,7 +93,7 @@ fn a_control_plane_that_is_down_holds_the_others_back_until_they_run_out_or_are_
 }
 
 #[test]
-fn a_failed_renewal_is_retried_with_backoff_and_one_that_did_not_help_only_on_request() {
+fn failed_renewal_backs_off_and_ineffective_one_needs_request() {
     let (mut world, [one, ..]) = (formed(), planes());
     let failure = || failed("no restart");
     for (days_left, outcome, pause_ms) in
@@ -113,7 +113,7 @@ fn a_failed_renewal_is_retried_with_backoff_and_one_that_did_not_help_only_on_re
 }
 
 #[test]
-fn a_machine_that_goes_away_in_the_middle_keeps_the_permit_until_an_operator_says_otherwise() {
+fn disconnected_node_keeps_renewal_permit_until_released() {
     let free =
         |holder| FreePermit { cluster: "c1".into(), kind: PermitKind::ControlPlane, holder, reason: "off".into() };
     for by_force in [false, true] {
@@ -135,7 +135,7 @@ fn a_machine_that_goes_away_in_the_middle_keeps_the_permit_until_an_operator_say
 }
 
 #[test]
-fn a_machine_whose_clock_is_ahead_makes_no_certificates_that_others_would_refuse() {
+fn clock_skew_blocks_certificate_renewal() {
     let (mut world, [one, ..]) = (formed(), planes());
     let mut ahead = hello(&one, world::facts(1), START_MS + 80 * DAY_MS, &[]);
     ahead.preflight.clock_offset_ms = 3_600_000;

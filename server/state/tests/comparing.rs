@@ -1,5 +1,5 @@
-//! Replicas compare their states: a majority decides who is wrong, and what differs anywhere is
-//! seen.
+//! Tests of the replica consistency check: a quorum identifies the diverged replica, and the hash
+//! covers the whole state.
 
 use std::collections::BTreeSet;
 
@@ -26,10 +26,10 @@ fn word(server: u64, digest: u8) -> muster_state::command::CompareState {
 }
 
 #[test]
-fn who_differs_from_a_majority_is_wrong_whoever_speaks_first() {
+fn minority_replica_is_flagged_in_any_report_order() {
     for (first, second, third) in [(1, 2, 3), (3, 1, 2), (2, 3, 1)] {
         let mut world = voters(3);
-        // Server 3 differs; it may be the leader or not.
+        // Server 3 diverges; it may or may not be the leader.
         let say = |server: u64| word(server, if server == 3 { 8 } else { 7 });
         world.done(say(first));
         assert_eq!(told(&world), []);
@@ -45,7 +45,7 @@ fn who_differs_from_a_majority_is_wrong_whoever_speaks_first() {
 }
 
 #[test]
-fn without_a_majority_nobody_is_right() {
+fn comparison_without_quorum_is_disputed() {
     let mut world = voters(3);
     world.done(word(1, 1));
     world.done(word(2, 2));
@@ -53,7 +53,7 @@ fn without_a_majority_nobody_is_right() {
     world.done(word(3, 3));
     assert!(world.state.comparisons[&256].disputed);
     assert_eq!(told(&world), [None]);
-    // One that was started anew has another word, which makes a majority.
+    // A restarted server reports a new digest, which forms a quorum.
     world.done(word(3, 2));
     let comparison = &world.state.comparisons[&256];
     assert!(!comparison.disputed && comparison.condemns(&world::digest(1)));
@@ -61,7 +61,7 @@ fn without_a_majority_nobody_is_right() {
 }
 
 #[test]
-fn only_voters_are_asked_and_only_the_latest_windows_are_kept() {
+fn comparison_accepts_only_voters_and_keeps_latest_windows() {
     let mut world = voters(2);
     world.learner(3);
     assert_eq!(world.apply(word(3, 7)).unwrap_err().word(), "ServerStanding");
@@ -84,7 +84,7 @@ fn sampled(state: &State) -> Vec<[u8; 32]> {
 }
 
 #[test]
-fn whatever_differs_between_two_states_is_in_some_part_of_the_hash() {
+fn any_state_difference_changes_partial_hash() {
     let world = voters(3);
     let before = sampled(&world.state);
     assert_eq!(sampled(&world.state.clone()), before);
@@ -104,7 +104,7 @@ fn whatever_differs_between_two_states_is_in_some_part_of_the_hash() {
 }
 
 #[test]
-fn what_a_command_touched_is_compared_at_once() {
+fn change_hash_covers_modified_records() {
     let world = voters(1);
     let node = world.state.nodes.keys().next().unwrap().clone();
     let traced = |state: &State| {

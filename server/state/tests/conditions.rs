@@ -1,4 +1,4 @@
-//! The conditions of clusters and nodes: what is recorded, and what is derived.
+//! Tests of recorded and derived conditions of clusters and nodes.
 
 use muster_cluster::condition::{
     ClusterCondition::{self, *},
@@ -48,7 +48,7 @@ fn cluster(world: &World) -> &Cluster {
 }
 
 #[test]
-fn only_a_change_of_status_reason_nodes_or_versions_is_news() {
+fn only_status_reason_node_or_version_changes_are_recorded() {
     let mut world = World::new();
     assert_eq!(cluster(&world).condition(ApiServersReady).status, Unknown);
     let first = observed(ApiServersReady, False, "NotReady", &["cp1"]);
@@ -79,7 +79,7 @@ fn only_a_change_of_status_reason_nodes_or_versions_is_news() {
 }
 
 #[test]
-fn the_time_of_a_condition_is_that_of_its_last_change_of_status() {
+fn condition_time_is_last_status_transition() {
     let mut world = World::new();
     let times =
         [(True, "Ready"), (False, "NoSpace"), (False, "Corrupt"), (Unknown, "Stale")].map(|(status, reason)| {
@@ -93,7 +93,7 @@ fn the_time_of_a_condition_is_that_of_its_last_change_of_status() {
 }
 
 #[test]
-fn a_failure_and_its_recovery_are_events_and_unknown_is_none() {
+fn failure_and_recovery_emit_events_but_unknown_does_not() {
     let mut world = World::new();
     for (status, reason, expected) in [
         (True, "Ready", None),
@@ -112,7 +112,7 @@ fn a_failure_and_its_recovery_are_events_and_unknown_is_none() {
 }
 
 #[test]
-fn an_oversized_observation_is_clipped_and_is_news_only_once() {
+fn oversized_observation_is_truncated_and_recorded_once() {
     let mut world = World::new();
     let names = || (0..100).map(|number| format!("{number:03}{}", "x".repeat(1_000)));
     let long = "y".repeat(100_000);
@@ -132,7 +132,7 @@ fn an_oversized_observation_is_clipped_and_is_news_only_once() {
 }
 
 #[test]
-fn a_new_route_is_news_without_an_event_and_a_reworded_error_is_none() {
+fn route_change_is_recorded_but_reworded_error_is_not() {
     let mut world = World::new();
     let (direct, tunnel) = ("connected directly to c1.example:6443", "connected through the agent of cp1");
     let connected = |route| link(LinkCondition::Connected, route);
@@ -180,7 +180,7 @@ fn shown(world: &World, id: &str, kind: NodeCondition) -> String {
 }
 
 #[test]
-fn a_node_is_ready_as_the_api_says_and_unknown_while_the_api_is_unavailable() {
+fn node_ready_follows_api_and_is_unknown_without_it() {
     let mut world = formed();
     let count = |id: &str| world.state.node_conditions(world.node(&id.into())).len();
     assert_eq!(["01node", "04node", "06node"].map(count), [5, 2, 0]);
@@ -206,7 +206,7 @@ fn a_node_is_ready_as_the_api_says_and_unknown_while_the_api_is_unavailable() {
 }
 
 #[test]
-fn static_pods_are_unknown_while_the_agent_is_disconnected() {
+fn static_pods_are_unknown_while_agent_is_disconnected() {
     let mut world = formed();
     let both = |world: &World| {
         [NodeCondition::AgentConnected, NodeCondition::StaticPodsReady].map(|kind| shown(world, "01node", kind))
@@ -222,7 +222,7 @@ fn static_pods_are_unknown_while_the_agent_is_disconnected() {
 }
 
 #[test]
-fn a_control_plane_is_healthy_only_if_it_was_observed_and_is_not_named() {
+fn control_plane_is_healthy_only_if_observed_and_not_failing() {
     let mut world = formed();
     let members = ["cp1", "cp2"].map(|name| friendly::member(name, false)).into();
     world.done(friendly::observe_etcd(&world.state, &"c1".into(), members));

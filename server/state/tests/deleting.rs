@@ -1,5 +1,5 @@
-//! A cluster that is deleted: all of it goes, its name and its machines are free, and who still
-//! comes is told.
+//! Tests of cluster deletion: all records are removed, the name and machines can be reused, and
+//! late enrolments are rejected.
 
 use muster_state::{
     Command, CommandEnvelope, Phase, Reason, Refusal,
@@ -14,7 +14,7 @@ fn delete(cluster: &str, force: bool) -> DeleteCluster {
 }
 
 #[test]
-fn a_cluster_that_is_deleted_takes_all_of_it_along_and_its_name_is_free() {
+fn cluster_deletion_removes_records_and_frees_name() {
     let mut world = World::busy();
     world.settle();
     world.done(create("c2"));
@@ -29,7 +29,7 @@ fn a_cluster_that_is_deleted_takes_all_of_it_along_and_its_name_is_free() {
     assert!(told.warning && told.message.contains("5 nodes") && told.message.ends_with("built anew"), "{told:?}");
     assert_eq!(world.enrol(9, Some(token)), Err(Refusal::TokenRevoked("t-late".into())));
 
-    // The same name, the same machines, the same node names: as if it were the first time.
+    // The cluster name, machines and node names can all be reused.
     let again = muster_state::command::CreateCluster { id: "c1-again".into(), ..create("c1") };
     world.done(muster_state::command::CreateCluster { first_token: None, ..again });
     world.done(world::token("t-again", "c1-again", "control", Some("cp1"), 1));
@@ -38,7 +38,7 @@ fn a_cluster_that_is_deleted_takes_all_of_it_along_and_its_name_is_free() {
 }
 
 #[test]
-fn a_cluster_whose_agents_are_attached_is_deleted_by_force_only() {
+fn deleting_cluster_with_connected_agents_requires_force() {
     let mut world = World::busy();
     let stream = Some(Attachment { server: 1, start: 1, stream: 1 });
     for node in ["01node", "04node"] {
@@ -54,11 +54,11 @@ fn a_cluster_whose_agents_are_attached_is_deleted_by_force_only() {
 }
 
 #[test]
-fn machines_that_wait_are_not_sent_to_a_cluster_that_is_gone() {
+fn cluster_deletion_clears_suggestions_of_pending_machines() {
     let mut world = World::busy();
     world.settle();
-    // The hardware of a worker, with new keys, and a machine that a token sends to the queue of the
-    // cluster.
+    // One machine has a worker's hardware but new keys; another is queued for the cluster by its
+    // token.
     let twin = muster_state::command::Enrol { facts: world::facts(4), ..enrol(20, None) };
     let twin = world.done(twin).node;
     let token = world.token("t-queue", "queue", None, 1);
@@ -73,7 +73,7 @@ fn machines_that_wait_are_not_sent_to_a_cluster_that_is_gone() {
 }
 
 #[test]
-fn a_cluster_that_was_torn_down_node_by_node_says_how_it_is_built_again() {
+fn cluster_without_control_planes_suggests_deletion() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();
@@ -86,7 +86,7 @@ fn a_cluster_that_was_torn_down_node_by_node_says_how_it_is_built_again() {
 }
 
 #[test]
-fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
+fn deletion_hint_clears_when_new_control_plane_starts_joining() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();

@@ -1,4 +1,4 @@
-//! Where a cluster's own store of bootstrap tokens differs from the records.
+//! Tests of drift between a cluster's bootstrap token Secrets and the state store.
 
 use muster_state::{
     CommandEnvelope, NodeId, TokenId,
@@ -8,7 +8,8 @@ use muster_state::{
 
 use crate::world::{HOUR_MS, World, friendly, secret};
 
-/// A worker that waits to be told to join, and its token, in the cluster.
+/// Returns a worker that awaits its join instruction, and its bootstrap token, which is present in
+/// the cluster.
 fn mk_waiting() -> (World, NodeId, TokenId) {
     let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
@@ -47,7 +48,7 @@ fn mint_line(world: &mut World) -> TokenId {
 }
 
 #[test]
-fn a_node_whose_token_is_gone_from_the_cluster_gets_another_unless_it_joins_with_it_already() {
+fn missing_token_is_replaced_unless_join_has_started() {
     for word in [TokenDifference::Missing, TokenDifference::Foreign] {
         let (mut world, id, token) = mk_waiting();
         see(&mut world, &token, Some(word));
@@ -67,7 +68,7 @@ fn a_node_whose_token_is_gone_from_the_cluster_gets_another_unless_it_joins_with
 }
 
 #[test]
-fn what_the_record_has_come_to_contradict_meanwhile_is_passed_over() {
+fn stale_token_drift_reports_are_ignored() {
     let (mut world, _, token) = mk_waiting();
     see(&mut world, &token, Some(TokenDifference::Unsigned));
     see(&mut world, &token, Some(TokenDifference::LeftOver));
@@ -82,7 +83,7 @@ fn what_the_record_has_come_to_contradict_meanwhile_is_passed_over() {
 }
 
 #[test]
-fn a_node_that_waits_for_a_signature_says_so_until_its_token_ends() {
+fn unsigned_token_is_reported_on_node_until_revoked() {
     let (mut world, id, token) = mk_waiting();
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
     see(&mut world, &token, Some(TokenDifference::Unsigned));
@@ -92,7 +93,7 @@ fn a_node_that_waits_for_a_signature_says_so_until_its_token_ends() {
 }
 
 #[test]
-fn a_secret_that_was_left_over_is_told_of_each_time() {
+fn leftover_token_secret_emits_event_each_time() {
     let (mut world, _, _) = mk_waiting();
     let line = mint_line(&mut world);
     world.done(RevokeToken { id: line.clone() });
@@ -104,7 +105,7 @@ fn a_secret_that_was_left_over_is_told_of_each_time() {
 }
 
 #[test]
-fn a_token_that_runs_out_differs_no_more_and_when_is_remembered() {
+fn token_expiry_clears_drift_and_records_deletion_time() {
     let (mut world, id, token) = mk_waiting();
     world.advance_to(&id, JobKind::JoinWorker);
     see(&mut world, &token, Some(TokenDifference::Missing));

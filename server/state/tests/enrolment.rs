@@ -1,4 +1,4 @@
-//! Enrolment: every way in that must stay shut, and the ways that must be open.
+//! Tests of which enrolment requests are accepted and which are rejected.
 
 use muster_state::{
     Bytes, NodeToken, NodeTokens, Reason, Refusal,
@@ -14,7 +14,7 @@ use muster_state::{
 use crate::world::{self, DAY_MS, World, enrol, facts, name, shown};
 
 #[test]
-fn a_token_that_was_used_is_refused_to_another_key() {
+fn spent_token_is_rejected_for_another_key() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     assert!(world.enrol(1, Some(token.clone())).unwrap().admitted);
@@ -22,10 +22,10 @@ fn a_token_that_was_used_is_refused_to_another_key() {
     assert_eq!(world.state.nodes.len(), 1);
 }
 
-/// Two servers take a machine each with the same token, at the same time: both commands are made
-/// before either is applied. The log decides, and the second finds the use taken. Were redemption a
-/// read and then a write, both would pass; `--features planted-bug-split-redemption` makes it so
-/// and turns this test red.
+/// Several servers redeem the same token concurrently: all commands are built before any is
+/// applied, and only the first in the log succeeds. If redemption were a read followed by a write,
+/// all would succeed; `--features planted-bug-split-redemption` introduces that bug and makes this
+/// test fail.
 #[test]
 fn redemption_is_one_step() {
     let mut world = World::new();
@@ -41,9 +41,9 @@ fn redemption_is_one_step() {
     assert_eq!(world.state.enrolment_tokens[&"t".into()].used_by.len(), 1);
 }
 
-/// Ids are minted at random, so that this would be a fault of whoever mints.
+/// Node IDs are random, so reusing one would be a bug in the ID generator.
 #[test]
-fn the_id_of_a_removed_machine_does_not_use_its_token_again() {
+fn removed_node_id_cannot_redeem_token_again() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 3);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
@@ -57,7 +57,7 @@ fn the_id_of_a_removed_machine_does_not_use_its_token_again() {
 }
 
 #[test]
-fn a_refused_enrolment_does_not_take_the_token() {
+fn rejected_enrolment_does_not_consume_token() {
     let mut world = World::new();
     let token = world.token("t", "queue", None, 1);
     for number in 0..limits::PENDING_PER_ADDRESS_MAX {
@@ -76,7 +76,7 @@ fn a_refused_enrolment_does_not_take_the_token() {
 }
 
 #[test]
-fn machines_that_wait_are_counted_by_network() {
+fn pending_machines_are_limited_per_network() {
     let mut world = World::new();
     let from = |number: usize, from: String| {
         let mut other = enrol(9, None);
@@ -94,10 +94,10 @@ fn machines_that_wait_are_counted_by_network() {
 }
 
 #[test]
-fn claims_that_are_too_long_together_are_refused() {
+fn facts_exceeding_total_size_limit_are_rejected() {
     let mut world = World::new();
     let mut stuffed = enrol(1, None);
-    // Each takes six bytes in the log and in every snapshot.
+    // Each control character takes 6 bytes as JSON, in the log and in every snapshot.
     stuffed.facts.macs = (0..64).map(|mac| format!("{mac}{}", "\u{1}".repeat(250))).collect();
     assert_eq!(world.apply(stuffed).unwrap_err().word(), "Invalid");
     let mut large = enrol(1, None);
@@ -107,7 +107,7 @@ fn claims_that_are_too_long_together_are_refused() {
 }
 
 #[test]
-fn an_expired_token_is_refused_until_it_is_renewed() {
+fn expired_token_is_rejected_until_renewed() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     world.now_ms += DAY_MS;
@@ -117,7 +117,7 @@ fn an_expired_token_is_refused_until_it_is_renewed() {
 }
 
 #[test]
-fn a_revoked_token_is_refused_for_good() {
+fn revoked_token_is_rejected_permanently() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     world.done(RevokeToken { id: "t".into() });
@@ -127,7 +127,7 @@ fn a_revoked_token_is_refused_for_good() {
 }
 
 #[test]
-fn an_unknown_token_and_a_wrong_secret_are_not_told_apart() {
+fn unknown_token_and_wrong_secret_are_indistinguishable() {
     let mut world = World::new();
     let (id, _) = world.token("t", "workers", None, 1);
     assert_eq!(world.enrol(1, Some(shown("nobody-made-it"))), Err(Refusal::TokenUnknown));
@@ -135,7 +135,7 @@ fn an_unknown_token_and_a_wrong_secret_are_not_told_apart() {
 }
 
 #[test]
-fn a_token_opens_the_cluster_it_is_for_and_no_other() {
+fn token_admits_only_to_its_own_cluster() {
     let mut world = World::new();
     world.done(world::create("c2"));
     world.done(world::token("t", "c2", "workers", None, 1));
@@ -146,7 +146,7 @@ fn a_token_opens_the_cluster_it_is_for_and_no_other() {
 }
 
 #[test]
-fn a_workers_token_makes_no_control_plane() {
+fn worker_token_cannot_enrol_control_plane() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     let mut asks = enrol(1, Some(token.clone()));
@@ -157,7 +157,7 @@ fn a_workers_token_makes_no_control_plane() {
 }
 
 #[test]
-fn a_control_planes_pool_can_not_admit_by_token() {
+fn control_plane_pool_cannot_use_token_admission() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].admission = Some(Admission::Token);
@@ -168,7 +168,7 @@ fn a_control_planes_pool_can_not_admit_by_token() {
 }
 
 #[test]
-fn a_bound_token_is_for_its_node_and_its_machine() {
+fn bound_token_requires_matching_node_and_hardware() {
     let mut world = World::new();
     let token = world.token("t", "workers", Some("w-listed"), 1);
     let mut wrong_machine = enrol(1, Some(token.clone()));
@@ -183,7 +183,7 @@ fn a_bound_token_is_for_its_node_and_its_machine() {
 }
 
 #[test]
-fn a_token_for_a_node_that_left_the_cluster_file_lets_nobody_in() {
+fn token_is_revoked_when_node_is_removed_from_spec() {
     let mut world = World::new();
     let named = |node: &str| {
         let mut spec = world::spec("c1");
@@ -197,7 +197,7 @@ fn a_token_for_a_node_that_left_the_cluster_file_lets_nobody_in() {
     assert!(world.enrol(2, Some(by_hand)).expect("the file never named it").admitted);
 }
 
-/// One token for each of these nodes; its id is `mark` and the node.
+/// Returns one token per node, with the ID `{mark}-{node}`.
 fn node_tokens(mark: &str, nodes: &[&str]) -> NodeTokens {
     let token = |node: &&str| {
         let (id, key_sha256) = shown(&format!("{mark}-{node}"));
@@ -207,7 +207,7 @@ fn node_tokens(mark: &str, nodes: &[&str]) -> NodeTokens {
 }
 
 #[test]
-fn tokens_that_come_with_a_cluster_file_are_taken_where_a_node_needs_one() {
+fn tokens_applied_with_spec_are_stored_only_where_needed() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].nodes = ["n1", "n2"].map(|node| NamedNode::new(name(node))).into();
@@ -230,7 +230,7 @@ fn tokens_that_come_with_a_cluster_file_are_taken_where_a_node_needs_one() {
 }
 
 #[test]
-fn of_tokens_that_come_with_a_cluster_file_all_are_refused_or_none() {
+fn tokens_applied_with_spec_are_rejected_atomically() {
     let mut world = World::new();
     let mut spec = world::spec("c1");
     spec.pools[0].nodes = vec![NamedNode::new(name("n1"))];
@@ -239,7 +239,8 @@ fn of_tokens_that_come_with_a_cluster_file_all_are_refused_or_none() {
         tokens: [node_tokens("a", &["n1"]).tokens, node_tokens("b", &["n1"]).tokens].concat(),
         ..Default::default()
     };
-    // A node that nobody named, one whose pool admits by another way, and one with two tokens.
+    // A node that is not in the spec, a node whose pool uses another admission mode, and a node
+    // with 2 tokens.
     for tokens in [node_tokens("a", &["n1", "n9"]), node_tokens("a", &["n1", "w-listed"]), twice] {
         assert!(world.apply(UpdateCluster { tokens, ..UpdateCluster::new("c1".into(), 1, spec.clone()) }).is_err());
         assert_eq!(
@@ -250,7 +251,7 @@ fn of_tokens_that_come_with_a_cluster_file_all_are_refused_or_none() {
 }
 
 #[test]
-fn a_token_with_a_selector_is_for_that_hardware() {
+fn token_selector_restricts_hardware() {
     let mut world = World::new();
     let selector = Selector { uuid: "uuid-2".into(), ..Selector::default() };
     world.done(muster_state::command::CreateEnrolmentToken { selector, ..world::token("t", "c1", "workers", None, 1) });
@@ -259,7 +260,7 @@ fn a_token_with_a_selector_is_for_that_hardware() {
 }
 
 #[test]
-fn a_token_whose_name_is_taken_is_refused_and_keeps_its_use() {
+fn node_name_conflict_rejects_enrolment_and_keeps_token() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let token = world.token("second", "control", Some("cp1"), 1);
@@ -268,7 +269,7 @@ fn a_token_whose_name_is_taken_is_refused_and_keeps_its_use() {
 }
 
 #[test]
-fn a_claimed_host_name_never_becomes_a_node_name() {
+fn claimed_hostname_never_becomes_node_name() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     let mut claims = enrol(1, Some(token));
@@ -278,7 +279,7 @@ fn a_claimed_host_name_never_becomes_a_node_name() {
 }
 
 #[test]
-fn a_second_machine_of_one_uuid_waits_for_an_operator_whatever_its_token() {
+fn duplicate_uuid_requires_approval_despite_token() {
     let mut world = World::new();
     let first = world.worker(1);
     let token = world.token("t", "workers", None, 1);
@@ -291,7 +292,7 @@ fn a_second_machine_of_one_uuid_waits_for_an_operator_whatever_its_token() {
 }
 
 #[test]
-fn a_known_key_gets_the_same_certificate_while_that_is_good_and_another_one_after() {
+fn known_key_gets_same_certificate_until_expiry() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
@@ -307,7 +308,7 @@ fn a_known_key_gets_the_same_certificate_while_that_is_good_and_another_one_afte
     let mut other_seal = enrol(1, None);
     other_seal.sealing_key = Bytes(vec![77]);
     assert_eq!(world.apply(other_seal).unwrap_err().word(), "Invalid");
-    // A machine that was off for longer than the certificate lives gets a new one.
+    // A machine that was powered off until its certificate expired gets a new one.
     world.now_ms += DAY_MS;
     assert_eq!(world.enrol(1, None).unwrap().certificate, None);
     let fresh = Certificate { not_after_ms: world.now_ms + DAY_MS, ..other };
@@ -322,10 +323,10 @@ fn a_known_key_gets_the_same_certificate_while_that_is_good_and_another_one_afte
     assert_eq!(world.enrol(1, Some(token)).unwrap().certificate, Some(fresh));
 }
 
-/// A pending machine that is denied keeps its token's use: giving it back would let the same thief
-/// try again.
+/// Denying a pending machine does not refund its token use; a refund would let an attacker with a
+/// stolen token retry.
 #[test]
-fn a_denied_machine_gets_nothing_and_its_token_stays_used() {
+fn denied_machine_is_rejected_and_token_stays_spent() {
     let mut world = World::new();
     let token = world.token("t", "queue", None, 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
@@ -339,7 +340,7 @@ fn a_denied_machine_gets_nothing_and_its_token_stays_used() {
 }
 
 #[test]
-fn a_locked_machine_gets_no_answer() {
+fn locked_node_cannot_enrol_or_get_certificate() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: String::new() });
@@ -350,7 +351,7 @@ fn a_locked_machine_gets_no_answer() {
 }
 
 #[test]
-fn an_id_that_is_taken_overwrites_nobody() {
+fn duplicate_node_id_does_not_overwrite_node() {
     let mut world = World::new();
     let first = world.worker(1);
     let token = world.token("t", "workers", None, 1);
@@ -361,7 +362,7 @@ fn an_id_that_is_taken_overwrites_nobody() {
 }
 
 #[test]
-fn asking_again_wakes_nobody() {
+fn repeated_enrolment_causes_no_change() {
     let mut world = World::new();
     let node = world.pending(1);
     let revision = world.node(&node).revision;
@@ -371,7 +372,7 @@ fn asking_again_wakes_nobody() {
 }
 
 #[test]
-fn whoever_comes_with_a_used_token_raises_an_alarm_on_the_winner_a_bounded_number_of_times() {
+fn spent_token_reuse_emits_bounded_events_on_enrolled_node() {
     let mut world = World::new();
     let (id, key_sha256) = world.token("t", "workers", None, 1);
     let misuse = RecordTokenMisuse { token: id.clone(), key_sha256, key: world::digest(2), from: "192.0.2.66".into() };

@@ -1,5 +1,5 @@
-//! Etcd's members: what a look at them is evidence of, who may be taken out, and who has to wait
-//! for that.
+//! Tests of etcd membership: observations, the rules for removing members, and the etcd join
+//! permit.
 
 use muster_state::{
     ClusterId, NodeId, Phase, Refusal,
@@ -19,7 +19,7 @@ fn c1() -> ClusterId {
     "c1".into()
 }
 
-/// `name` is the machine number too: 192.0.2.N. An unstarted one has no name.
+/// Returns a member named `cp{machine}` at `192.0.2.{machine}`. An unstarted member has no name.
 fn watched(id: &str, machine: u8, started: bool, learner: bool, healthy: bool) -> WatchedMember {
     let name = if started { format!("cp{machine}") } else { String::new() };
     let peer_urls = vec![format!("https://192.0.2.{machine}:2380")];
@@ -47,7 +47,7 @@ fn look(world: &mut World, after: u64, members: &[WatchedMember]) {
     world.done(ObserveEtcd { cluster: c1(), after, seen });
 }
 
-/// A look that began now.
+/// Records an observation of etcd's members that starts after the latest event.
 fn observe(world: &mut World, members: &[WatchedMember]) {
     look(world, world.state.last_event, members);
 }
@@ -72,7 +72,7 @@ fn has_event(world: &World, reason: &str) -> bool {
     world.state.events.iter().any(|event| event.reason.word() == reason)
 }
 
-/// A control plane that claims the address of its number.
+/// Enrols a control plane that reports the address `192.0.2.{number}`.
 fn machine(world: &mut World, number: u8) -> NodeId {
     let id = world.control_plane(number, &format!("cp{number}"));
     let node = world.state.nodes.get_mut(&id).unwrap();
@@ -80,8 +80,8 @@ fn machine(world: &mut World, number: u8) -> NodeId {
     id
 }
 
-/// A cluster with its first control plane, and a second that holds the permit at its etcd
-/// step.
+/// Returns a cluster with one control plane, and a second one that holds the permit at its etcd
+/// join step.
 fn one_at_etcd() -> (World, NodeId) {
     let mut world = World::with_approval();
     let first = machine(&mut world, 1);
@@ -91,7 +91,8 @@ fn one_at_etcd() -> (World, NodeId) {
     (world, holder)
 }
 
-/// The same after its join failed; `clean`: and its machine was reset.
+/// Like `one_at_etcd`, but after the etcd join has failed. `clean` means that the machine was
+/// reset.
 fn failed(clean: bool) -> (World, NodeId) {
     let (mut world, holder) = one_at_etcd();
     world.report(&holder, failure("Timeout", clean));
@@ -99,7 +100,7 @@ fn failed(clean: bool) -> (World, NodeId) {
 }
 
 #[test]
-fn where_etcd_is_outside_of_the_cluster_nobody_waits_for_a_member() {
+fn external_etcd_releases_permit_without_observation() {
     let external = |world: &mut World| {
         let spec = &mut world.state.clusters.get_mut(&c1()).unwrap().spec;
         spec.kubeadm.cluster =
@@ -120,13 +121,13 @@ fn where_etcd_is_outside_of_the_cluster_nobody_waits_for_a_member() {
 }
 
 #[test]
-fn a_quorum_is_more_than_half() {
+fn quorum_is_more_than_half() {
     let all: Vec<usize> = (1..8).map(quorum).collect();
     assert_eq!(all, [1, 2, 2, 3, 3, 4, 4]);
 }
 
 #[test]
-fn a_peer_url_belongs_to_one_address_and_kubeadms_port() {
+fn peer_url_must_match_address_and_kubeadm_port() {
     for (url, address, belongs) in [
         ("https://192.0.2.2:2380", "192.0.2.2", true),
         ("https://192.0.2.2:2380/", "192.0.2.2", true),
@@ -145,7 +146,7 @@ fn a_peer_url_belongs_to_one_address_and_kubeadms_port() {
 }
 
 #[test]
-fn who_may_be_taken_out_by_an_operators_word() {
+fn manual_member_removal_must_preserve_quorum() {
     let sick = |id: &str, machine| watched(id, machine, true, false, false);
     let never = |id: &str, machine| watched(id, machine, false, false, false);
     for (what, members, id, may) in [
@@ -176,7 +177,7 @@ fn members() -> impl Strategy<Value = Vec<WatchedMember>> {
 
 proptest! {
     #[test]
-    fn whoever_is_taken_out_a_quorum_of_those_that_remain_is_up(members in members(), pick in any::<prop::sample::Index>()) {
+    fn allowed_removal_always_leaves_healthy_quorum(members in members(), pick in any::<prop::sample::Index>()) {
         let leaving = &members[pick.index(members.len())];
         let outcome = check_removal(&members, &leaving.member.id);
         let voters = |all: &[WatchedMember]| all.iter().filter(|one| !one.member.learner).count();
@@ -187,7 +188,7 @@ proptest! {
         if leaving.member.learner {
             prop_assert!(outcome.is_ok());
         } else {
-            // By counting: two more than half are twice as many and one.
+            // Computed independently of `quorum`: more than half means `2 * up > voters`.
             let goes_on = 2 * up(&rest) > voters(&rest);
             let can_decide = 2 * up(&members) > voters(&members);
             prop_assert_eq!(outcome.is_ok(), goes_on && can_decide, "{:?}", outcome);
@@ -196,7 +197,7 @@ proptest! {
 }
 
 #[test]
-fn the_same_look_again_changes_nothing() {
+fn repeated_observation_changes_nothing() {
     let (mut world, _) = one_at_etcd();
     observe(&mut world, &[voter("b", 2), voter("a", 1)]);
     let ids: Vec<String> = view(&world).members.into_iter().map(|watched| watched.member.id).collect();
@@ -213,7 +214,7 @@ fn the_same_look_again_changes_nothing() {
 }
 
 #[test]
-fn no_member_is_removed_without_the_etcd_ca_key() {
+fn member_removal_requires_etcd_ca_key() {
     let (mut world, _) = failed(false);
     observe(&mut world, &[voter("a", 1), unstarted("b", 2)]);
     let keys = &mut world.state.clusters.get_mut(&c1()).unwrap().keys;
@@ -224,7 +225,7 @@ fn no_member_is_removed_without_the_etcd_ca_key() {
 }
 
 #[test]
-fn what_was_known_stays_when_etcd_cannot_be_asked() {
+fn member_list_is_kept_while_etcd_is_unreachable() {
     let (mut world, _) = one_at_etcd();
     observe(&mut world, &[voter("a", 1)]);
     let since_ms = view(&world).since_ms;
@@ -244,7 +245,7 @@ fn what_was_known_stays_when_etcd_cannot_be_asked() {
 }
 
 #[test]
-fn the_permit_moves_on_when_a_later_look_shows_no_learner() {
+fn permit_is_released_when_later_observation_shows_no_learner() {
     let (mut world, holder) = one_at_etcd();
     let early = world.state.last_event;
     world.report(&holder, failure("Timeout", true));
@@ -259,7 +260,7 @@ fn the_permit_moves_on_when_a_later_look_shows_no_learner() {
 }
 
 #[test]
-fn a_holder_that_runs_its_step_keeps_the_permit_whatever_is_seen() {
+fn joining_node_keeps_permit_regardless_of_observations() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1)]);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
@@ -269,7 +270,7 @@ fn a_holder_that_runs_its_step_keeps_the_permit_whatever_is_seen() {
 }
 
 #[test]
-fn what_a_failed_join_left_is_taken_out_once_and_the_permit_moves_on_when_it_is_gone() {
+fn failed_join_learner_is_removed_before_permit_release() {
     let (mut world, holder) = failed(true);
     let left = [voter("a", 1), unstarted("f", 2)];
     assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "it has not been seen");
@@ -287,7 +288,7 @@ fn what_a_failed_join_left_is_taken_out_once_and_the_permit_moves_on_when_it_is_
 }
 
 #[test]
-fn what_a_removed_node_left_is_taken_out_though_its_record_is_gone() {
+fn learner_of_removed_node_can_be_dropped() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "it may still come");
@@ -296,7 +297,7 @@ fn what_a_removed_node_left_is_taken_out_though_its_record_is_gone() {
 }
 
 #[test]
-fn nothing_else_is_ever_taken_out_without_an_operator() {
+fn only_abandoned_unstarted_learner_is_removed_automatically() {
     for (what, clean, member) in [
         ("of another address", true, unstarted("f", 9)),
         ("of an address that begins alike", true, unstarted("f", 22)),
@@ -321,7 +322,7 @@ fn nothing_else_is_ever_taken_out_without_an_operator() {
 }
 
 #[test]
-fn a_declared_address_counts_and_not_what_the_machine_claims() {
+fn declared_address_overrides_reported_address() {
     let (mut world, holder) = one_at_etcd();
     world.report(&holder, failure("Timeout", true));
     let cluster = world.state.clusters.get_mut(&c1()).unwrap();
@@ -337,7 +338,7 @@ fn a_declared_address_counts_and_not_what_the_machine_claims() {
 }
 
 #[test]
-fn a_member_that_changed_since_it_was_decided_is_kept() {
+fn pending_removal_is_cancelled_when_members_change() {
     let (mut world, _) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.done(drop_learner("f", 2));
@@ -362,11 +363,11 @@ fn a_member_that_changed_since_it_was_decided_is_kept() {
 }
 
 #[test]
-fn a_machine_whose_old_voter_is_listed_waits_with_the_command_to_run_and_holds_up_nobody() {
+fn stale_voter_blocks_only_its_own_machine_until_removed() {
     let (mut world, holder) = one_at_etcd();
     let members = Some(vec![EtcdMember { learner: false, ..voter("b", 2).member }]);
     world.report(&holder, done(members));
-    // Machine 3 was a control plane once, and is new again; machine 4 is new.
+    // Machine 3 is a reinstalled former control plane; machine 4 is new.
     observe(&mut world, &[voter("a", 1), voter("b", 2), watched("c", 3, true, false, false)]);
     let (old, new) = (machine(&mut world, 3), machine(&mut world, 4));
     for node in [&old, &new] {
@@ -392,7 +393,7 @@ fn a_machine_whose_old_voter_is_listed_waits_with_the_command_to_run_and_holds_u
 }
 
 #[test]
-fn a_learner_that_never_started_is_no_hindrance_to_its_own_machine() {
+fn unstarted_learner_does_not_block_its_own_machine() {
     let (mut world, holder) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     world.advance_to(&holder, JobKind::JoinEtcd);

@@ -1,7 +1,7 @@
-//! Stored encodings, frozen: what is in a log or a snapshot today must be read by every later
-//! Muster, and written the same by every replica. A changed file here is a changed disk format.
-//! `MUSTER_BLESS=1` writes what is missing or was meant to change; "What is stored" in
-//! CONTRIBUTING.md says when that may be.
+//! Golden tests of the stored encodings. Every later Muster version must read today's logs and
+//! snapshots, and all replicas must write identical bytes. Changing a golden file changes the
+//! on-disk format. `MUSTER_BLESS=1` writes missing or intentionally changed files; "What is stored"
+//! in CONTRIBUTING.md explains when that is allowed.
 
 mod forms;
 mod history;
@@ -19,7 +19,7 @@ fn golden(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
 }
 
-/// The rich state as programs write it while that version is in force.
+/// Returns the path of the golden snapshot for a state version.
 fn snapshot_of(version: Version) -> PathBuf {
     golden(&format!("snapshot-{version}.json"))
 }
@@ -29,7 +29,7 @@ fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }
 
-/// Compares a value with its file, byte for byte, and reads the file back as the value.
+/// Checks that a value encodes to exactly its golden file and that the file decodes to the value.
 #[track_caller]
 fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &str, value: &T) {
     let path = golden(&format!("{name}.json"));
@@ -46,7 +46,7 @@ fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &
 }
 
 #[test]
-fn every_command_is_written_as_it_always_was() {
+fn command_encodings_match_golden_files() {
     let mut seen = BTreeSet::new();
     for (name, command) in samples::commands() {
         assert!(name.starts_with(command.command.name()), "{name} is no {}", command.command.name());
@@ -58,7 +58,7 @@ fn every_command_is_written_as_it_always_was() {
 }
 
 #[test]
-fn every_reply_is_written_as_it_always_was() {
+fn reply_encodings_match_golden_files() {
     let mut seen = BTreeSet::new();
     for (name, reply) in samples::replies() {
         seen.insert(reply.command_name());
@@ -69,7 +69,7 @@ fn every_reply_is_written_as_it_always_was() {
 }
 
 #[test]
-fn every_refusal_is_written_as_it_always_was() {
+fn refusal_encodings_match_golden_files() {
     let mut seen = BTreeSet::new();
     for refusal in samples::refusals::refusals() {
         let word = samples::refusals::variant(&refusal);
@@ -80,7 +80,7 @@ fn every_refusal_is_written_as_it_always_was() {
 }
 
 #[test]
-fn a_snapshot_of_a_rich_state_is_written_as_it_always_was() {
+fn snapshot_encoding_matches_golden_file() {
     let state = samples::rich();
     let snapshot = state.to_snapshot().expect("a snapshot");
     let path = snapshot_of(newest());
@@ -94,25 +94,25 @@ fn a_snapshot_of_a_rich_state_is_written_as_it_always_was() {
 }
 
 #[test]
-fn what_is_known_of_etcd_is_written_as_it_always_was() {
+fn etcd_record_encodings_match_golden_files() {
     let (view, permit) = samples::linking::etcd();
     frozen("record/EtcdView", &view);
     frozen("record/Permit-that-waits-for-evidence", &permit);
 }
 
 #[test]
-fn a_request_that_is_held_is_written_as_it_always_was() {
+fn held_csr_encoding_matches_golden_file() {
     frozen("record/JudgedRequest-held", &samples::linking::held());
 }
 
 #[test]
-fn past_names_are_written_as_they_always_were() {
+fn past_names_encoding_matches_golden_file() {
     let past = muster_state::record::PastNames { names: [crate::world::name("a1")].into(), incomplete: true };
     frozen("record/PastNames", &past);
 }
 
 #[test]
-fn an_entry_that_is_not_known_is_not_read() {
+fn unknown_or_malformed_log_entry_fails_to_decode() {
     for bad in [
         r#"{"verb":{"Levitate":{}}}"#,
         r#"{"verb":{"Sweep":{}},"later":1}"#,

@@ -1,4 +1,4 @@
-//! Machines as data centres have them: what they share, and what is changed in them.
+//! Tests of machine identity with shared hardware identifiers and replaced components.
 
 mod field {
     use muster_state::{
@@ -16,7 +16,7 @@ mod field {
         Facts { macs: [facts(machine).macs, vec![SHARED.into()]].concat(), ..facts(machine) }
     }
 
-    /// A machine comes with a token of the pool. Returns its id, and whether it got in.
+    /// Enrols a machine with a pool token. Returns its node ID and whether it was admitted.
     fn come(world: &mut World, keys: u8, facts: Facts) -> (NodeId, bool) {
         let token = world.token(&format!("t-{keys}"), "workers", None, 1);
         let enrolled = world.done(Enrol { facts, ..enrol(keys, Some(token)) });
@@ -29,7 +29,7 @@ mod field {
     }
 
     #[test]
-    fn a_second_machine_with_the_same_machine_id_gets_a_warning_with_what_to_do_and_is_not_held_back() {
+    fn duplicate_machine_id_warns_without_blocking() {
         let mut world = World::new();
         let cloned = |machine| Facts { machine_id: "1c4ad3775740aaaabbbbcccc0000ffff".into(), ..facts(machine) };
         for machine in [1, 2] {
@@ -50,7 +50,7 @@ mod field {
     }
 
     #[test]
-    fn a_node_with_a_new_board_is_held_with_both_marks_in_the_reason_and_goes_on_as_itself_after_one_command() {
+    fn replaced_mainboard_locks_node_until_unlocked() {
         for (before, after) in [(facts(1), facts(2)), (facts(1), Facts { macs: facts(1).macs, ..facts(2) })] {
             let mut world = World::new();
             let (node, _) = come(&mut world, 1, before);
@@ -65,7 +65,7 @@ mod field {
     }
 
     #[test]
-    fn a_copy_of_a_disk_is_noticed_also_where_the_machines_share_a_mac() {
+    fn cloned_disk_is_detected_despite_shared_mac() {
         let mut world = World::new();
         let (node, _) = come(&mut world, 1, with_shared_mac(1));
         attach(&mut world, &node);
@@ -74,7 +74,7 @@ mod field {
     }
 
     #[test]
-    fn a_board_whose_network_adapter_was_changed_is_known_by_the_serial_of_its_device_tree() {
+    fn board_with_replaced_nic_is_recognized_by_serial() {
         let mut world = World::new();
         let board = |adapter| Facts { uuid: String::new(), macs: facts(adapter).macs, ..facts(1) };
         let (node, _) = come(&mut world, 1, board(1));
@@ -83,7 +83,7 @@ mod field {
     }
 
     #[test]
-    fn another_uuid_and_another_serial_mean_another_machine_and_both_get_in_by_a_token() {
+    fn different_uuid_and_serial_mean_different_machine() {
         let mut world = World::new();
         let (first, _) = come(&mut world, 1, with_shared_mac(1));
         assert!(come(&mut world, 2, with_shared_mac(2)).1);
@@ -93,9 +93,10 @@ mod field {
         assert!(!come(&mut world, 5, with_shared_mac(1)).1, "the machine that was removed stays out");
     }
 
-    /// UUID, serial number and MAC address are each the node's, another one, or missing.
+    /// Tries all combinations of UUID, serial number and MAC address being equal to the node's,
+    /// different, or missing.
     #[test]
-    fn where_muster_is_not_sure_it_never_takes_a_machine_for_a_node_that_is_attached_and_well() {
+    fn ambiguous_hardware_match_never_replaces_connected_node() {
         for choice in 0..27 {
             let [uuid, serial, mac] =
                 [1, 3, 9].map(|digit| [facts(1), facts(2), Facts::default()][choice / digit % 3].clone());

@@ -1,5 +1,4 @@
-//! Clusters that exist already: what may be added to them, and how their
-//! credentials change.
+//! Tests of imported clusters: which pools can be added, and how credentials are replaced.
 
 use muster_state::{
     ClusterId,
@@ -20,7 +19,7 @@ fn refused(world: &mut World, create: CreateCluster) -> String {
 }
 
 #[test]
-fn only_an_imported_cluster_has_a_kubeconfig() {
+fn only_imported_cluster_accepts_kubeconfig() {
     let mut world = World::new();
     let made = CreateCluster { origin: Origin::Created, ..world::brought("c7") };
     assert!(refused(&mut world, made).contains("only an imported cluster"));
@@ -30,7 +29,7 @@ fn only_an_imported_cluster_has_a_kubeconfig() {
 }
 
 #[test]
-fn where_only_workers_can_be_added_no_pool_of_control_planes_is_taken_then_or_later() {
+fn workers_only_cluster_rejects_control_plane_pools() {
     let mut world = World::new();
     let workers_only = "its keys are not here";
     let with = CreateCluster {
@@ -48,7 +47,7 @@ fn where_only_workers_can_be_added_no_pool_of_control_planes_is_taken_then_or_la
 }
 
 #[test]
-fn credentials_are_replaced_one_after_the_other() {
+fn credential_update_requires_next_revision_and_valid_data() {
     let mut world = World::new();
     world.done(world::brought("c7"));
     let set = |revision| SetCredentials { cluster: id(), credentials: world::credentials(revision) };
@@ -72,7 +71,7 @@ fn credentials_are_replaced_one_after_the_other() {
 }
 
 #[test]
-fn a_cluster_imported_with_its_ca_key_can_get_a_kubeconfig_without_a_new_spec() {
+fn imported_cluster_can_add_kubeconfig_without_spec_change() {
     let mut world = World::new();
     world.done(CreateCluster { credentials: None, keys: world::create("c7").keys, ..world::brought("c7") });
     world.done(SetCredentials { cluster: id(), credentials: world::credentials(1) });

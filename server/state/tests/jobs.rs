@@ -1,4 +1,4 @@
-//! Jobs for joined nodes: ordered, run, cancelled, and the hard cases of each.
+//! Tests of ordering, running and cancelling jobs on joined nodes.
 
 use muster_state::{
     ClusterId, Command, JobId, NodeId, State,
@@ -35,7 +35,8 @@ pub(crate) fn mk_relabel() -> Relabel {
     Relabel { nodes: vec![world::name("cp1")], from: Labelling::default(), to }
 }
 
-/// For random histories: the leader records a result, a job is opened, or something happens to one.
+/// Returns a command for a random history: a result recorded by the leader, a new job, or a report
+/// on or cancellation of a job.
 pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: bool, [a, b, c]: [u8; 3]) -> Command {
     let job = pick(state.nodes.values().flat_map(|node| &node.jobs), b);
     let (of, job) = job.map_or((id.clone(), JobId::numbered(0)), |job| (job.node.clone(), job.id.clone()));
@@ -76,7 +77,7 @@ fn attach(world: &mut World, id: &NodeId) {
     world.done(RecordHello { stream: Some(STREAM), ..world::hello(id, world.node(id).facts.clone()) });
 }
 
-/// A cluster that has formed, and a worker of it whose agent is attached.
+/// Returns a formed cluster and one of its workers, whose agent is connected.
 fn formed() -> (World, NodeId) {
     let (mut world, worker) = (World::busy(), NodeId::from("04node"));
     world.settle();
@@ -97,7 +98,7 @@ fn after(number: u64, node: &NodeId) -> OrderJob {
 }
 
 #[test]
-fn a_worker_does_an_order_and_its_failure_leaves_the_node_as_it_was() {
+fn failed_job_leaves_node_unchanged() {
     let (mut world, worker) = formed();
     let before = world.node(&worker).clone();
     let number = world.done(inspect(&worker));
@@ -113,7 +114,7 @@ fn a_worker_does_an_order_and_its_failure_leaves_the_node_as_it_was() {
 }
 
 #[test]
-fn an_order_needs_a_joined_node_a_kind_for_operators_and_the_right_role() {
+fn ordering_job_validates_phase_kind_and_role() {
     let (mut world, worker) = formed();
     let by_approver = |node: &str| OrderJob { by_administrator: false, ..inspect(&node.into()) };
     for (word, order) in [
@@ -135,7 +136,7 @@ fn an_order_needs_a_joined_node_a_kind_for_operators_and_the_right_role() {
 }
 
 #[test]
-fn two_orders_take_turns_and_what_comes_after_a_failure_is_cancelled() {
+fn chained_jobs_run_in_order_and_failure_cancels_rest() {
     let (mut world, worker) = formed();
     let first = world.done(inspect(&worker));
     assert_eq!(world.apply(inspect(&worker)).unwrap_err().word(), "Exists");
@@ -150,7 +151,7 @@ fn two_orders_take_turns_and_what_comes_after_a_failure_is_cancelled() {
 }
 
 #[test]
-fn open_and_ended_jobs_of_a_node_are_bounded() {
+fn open_and_finished_jobs_per_node_are_bounded() {
     let (mut world, worker) = formed();
     for _ in 0..=limits::ENDED_JOBS_KEPT {
         let number = world.done(inspect(&worker));
@@ -164,7 +165,7 @@ fn open_and_ended_jobs_of_a_node_are_bounded() {
 }
 
 #[test]
-fn an_order_that_runs_is_cancelled_only_while_its_machine_is_away_and_a_late_end_still_counts() {
+fn running_job_is_cancellable_only_while_node_is_disconnected() {
     let (mut world, worker) = formed();
     let number = world.done(inspect(&worker));
     report(&mut world, number, running());
@@ -178,7 +179,7 @@ fn an_order_that_runs_is_cancelled_only_while_its_machine_is_away_and_a_late_end
 }
 
 #[test]
-fn an_order_waits_an_hour_for_a_machine_that_is_away_and_one_that_runs_waits_for_ever() {
+fn disconnected_node_times_out_waiting_job_but_not_running_one() {
     let (mut world, worker) = formed();
     let begun = world.done(inspect(&worker));
     let waiting = world.done(after(begun, &worker));
@@ -197,7 +198,7 @@ fn an_order_waits_an_hour_for_a_machine_that_is_away_and_one_that_runs_waits_for
 }
 
 #[test]
-fn an_agent_gets_no_kind_that_it_does_not_know_and_a_locked_node_nothing() {
+fn unsupported_job_kind_or_locked_node_cancels_job() {
     let (mut world, worker) = formed();
     let plane = NodeId::from("01node");
     let number = world.done(inspect(&plane));
@@ -213,7 +214,7 @@ fn an_agent_gets_no_kind_that_it_does_not_know_and_a_locked_node_nothing() {
 }
 
 #[test]
-fn a_permit_is_not_freed_while_its_holder_is_attached() {
+fn permit_cannot_be_freed_while_holder_is_connected() {
     let (mut world, holder) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&holder, JobKind::Init);
     attach(&mut world, &holder);
@@ -226,7 +227,7 @@ fn a_permit_is_not_freed_while_its_holder_is_attached() {
 }
 
 #[test]
-fn a_new_node_lacks_only_the_labels_that_its_kubelet_may_not_set() {
+fn new_node_needs_only_labels_kubelet_cannot_set() {
     let mut world = World::busy();
     let mut spec = world::spec("c1");
     spec.pools[0].labels.insert("rack".into(), "7".into());
@@ -242,7 +243,7 @@ fn a_new_node_lacks_only_the_labels_that_its_kubelet_may_not_set() {
 }
 
 #[test]
-fn the_refusal_for_an_unknown_job_does_not_keep_a_long_id() {
+fn unknown_job_error_truncates_long_id() {
     let (mut world, job) = (World::busy(), JobId("x".repeat(100_000)));
     let refusal = world.apply(CancelJob { job, by_administrator: false }).unwrap_err();
     assert!(refusal.to_string().len() < limits::TEXT_MAX);

@@ -1,5 +1,5 @@
-//! Join windows: when `kubeadm-certs` is wanted, when its key may change, and what else must be so
-//! before a node is told to join.
+//! Tests of join windows: when the `kubeadm-certs` Secret is needed, when its key may change, and
+//! other preconditions for a join instruction.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,7 @@ fn replace() -> ReplaceCertificateKey {
     ReplaceCertificateKey { cluster: "c1".into(), certificate_key: world::secret(9) }
 }
 
-/// A cluster whose first control plane has joined.
+/// Returns a cluster whose first control plane has joined.
 fn mk_initialised() -> World {
     let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
@@ -39,7 +39,7 @@ fn mk_initialised() -> World {
 }
 
 #[test]
-fn a_window_is_open_while_a_control_plane_joins_and_its_key_stays_until_then() {
+fn control_plane_join_opens_window_and_blocks_key_rotation() {
     let mut world = mk_initialised();
     assert!(!is_open(&world), "the first one reads nothing, and kubeadm has uploaded nothing");
     assert_eq!(uploaded_ms(&world.state), 0);
@@ -63,7 +63,7 @@ fn a_window_is_open_while_a_control_plane_joins_and_its_key_stays_until_then() {
 }
 
 #[test]
-fn workers_and_control_planes_that_get_their_files_directly_open_no_window() {
+fn workers_and_direct_certificate_delivery_open_no_window() {
     let mut world = mk_initialised();
     let worker = world.worker(3);
     world.advance_to(&worker, JobKind::JoinWorker);
@@ -75,7 +75,7 @@ fn workers_and_control_planes_that_get_their_files_directly_open_no_window() {
 }
 
 #[test]
-fn a_control_planes_line_keeps_the_window_open_while_it_works_and_its_token_follows_the_certificates() {
+fn control_plane_join_command_keeps_window_open_until_expiry() {
     let mut world = mk_initialised();
     let to_make = |world: &World| {
         let cluster = &world.state.clusters[&"c1".into()];
@@ -100,7 +100,7 @@ fn a_control_planes_line_keeps_the_window_open_while_it_works_and_its_token_foll
 }
 
 #[test]
-fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
+fn join_waits_while_ready_node_has_same_name() {
     let mut world = mk_initialised();
     let id = world.worker(3);
     let node = world.node(&id).placement().unwrap().name.clone();
@@ -113,7 +113,7 @@ fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
         });
         world.done(ObserveNodes { cluster: "c1".into(), nodes: BTreeMap::from([(node.clone(), seen)]) });
     };
-    // As if it had not been told yet: its token is in the cluster.
+    // Clear the steps to get a node that has its token but no join instruction yet.
     world.advance_to(&id, JobKind::JoinWorker);
     world.state.nodes.get_mut(&id).unwrap().steps.clear();
     see(&mut world, Some(true));
@@ -132,7 +132,7 @@ fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
 }
 
 #[test]
-fn cluster_info_is_closed_on_request_and_what_needs_it_is_refused() {
+fn closed_cluster_info_rejects_token_discovery() {
     let mut world = World::with_approval();
     let revision = world.state.clusters[&"c1".into()].revision;
     let open = world::approved_by(world::spec("c1"), CsrApproval::Muster);

@@ -1,4 +1,4 @@
-//! Permits, evidence, reports and bootstrap tokens.
+//! Tests of node joins: permits, etcd observations, step reports and bootstrap tokens.
 
 mod resuming;
 
@@ -32,8 +32,8 @@ fn grant(kind: PermitKind, node: &NodeId) -> GrantPermit {
     GrantPermit { cluster: c1(), kind, node: node.clone() }
 }
 
-/// A cluster with its first control plane, and two more at their etcd step, the first of them with
-/// the permit.
+/// Returns a cluster with one control plane and 2 more at their etcd join step. The first of these
+/// holds the permit.
 fn two_at_etcd() -> (World, NodeId, NodeId) {
     let mut world = World::new();
     world.control_plane(1, "cp1");
@@ -55,7 +55,7 @@ fn list(world: &mut World, members: Vec<EtcdMember>) {
 }
 
 #[test]
-fn a_permit_is_granted_once() {
+fn held_permit_is_not_granted_again() {
     let (mut world, holder, waiting) = two_at_etcd();
     let refused = world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err();
     assert_eq!(refused, Refusal::PermitHeld { kind: "etcd-join".into(), holder: holder.to_string() });
@@ -65,7 +65,7 @@ fn a_permit_is_granted_once() {
 }
 
 #[test]
-fn a_voter_passes_the_permit_on_at_once() {
+fn join_as_etcd_voter_releases_permit_immediately() {
     let (mut world, holder, waiting) = two_at_etcd();
     let members = Some(vec![member("cp1", false), member("cp2", false)]);
     world.report(&holder, done(members));
@@ -75,7 +75,7 @@ fn a_voter_passes_the_permit_on_at_once() {
 }
 
 #[test]
-fn success_without_evidence_and_failure_keep_the_permit_until_etcd_shows_no_learner() {
+fn unconfirmed_etcd_join_keeps_permit_until_no_learner_is_seen() {
     for outcome in [
         done(None),
         done(Some(vec![member("cp2", true)])),
@@ -99,7 +99,7 @@ fn success_without_evidence_and_failure_keep_the_permit_until_etcd_shows_no_lear
 }
 
 #[test]
-fn the_permit_of_a_removed_holder_waits_for_evidence_about_it() {
+fn removed_holders_permit_waits_for_etcd_observation() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.contains(holder.as_str()));
@@ -111,7 +111,7 @@ fn the_permit_of_a_removed_holder_waits_for_evidence_about_it() {
 }
 
 #[test]
-fn a_list_that_was_asked_for_before_the_end_is_no_evidence() {
+fn member_list_from_before_join_end_does_not_release_permit() {
     let (mut world, holder, _) = two_at_etcd();
     let early = observe_etcd(&world.state, &c1(), vec![member("cp1", false)]);
     world.report(&holder, failure("Timeout", false));
@@ -120,7 +120,7 @@ fn a_list_that_was_asked_for_before_the_end_is_no_evidence() {
 }
 
 #[test]
-fn silence_never_passes_a_permit_on_but_an_operator_may() {
+fn permit_never_expires_but_can_be_freed() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.now_ms += 1_000 * HOUR_MS;
     assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
@@ -133,7 +133,7 @@ fn silence_never_passes_a_permit_on_but_an_operator_may() {
 }
 
 #[test]
-fn what_ran_under_a_permit_may_still_be_reported_without_it() {
+fn former_permit_holder_can_still_report_its_step() {
     let (mut world, holder, waiting) = two_at_etcd();
     world.report(&holder, JobOutcome::Running { phase: "etcd-join".into(), observation: None });
     let reason = "it looked dead".into();
@@ -144,7 +144,7 @@ fn what_ran_under_a_permit_may_still_be_reported_without_it() {
 }
 
 #[test]
-fn init_moves_on_after_a_reported_reset_only() {
+fn init_permit_is_released_only_after_reported_reset() {
     let mut world = World::new();
     let (one, two) = (world.control_plane(1, "cp1"), world.control_plane(2, "cp2"));
     world.advance_to(&one, JobKind::Init);
@@ -161,7 +161,7 @@ fn init_moves_on_after_a_reported_reset_only() {
 }
 
 #[test]
-fn a_step_that_is_not_open_is_not_reported_on() {
+fn report_on_inactive_step_is_rejected() {
     let (mut world, holder, waiting) = two_at_etcd();
     let early = Report {
         node: waiting.clone(),
@@ -182,7 +182,7 @@ fn a_step_that_is_not_open_is_not_reported_on() {
 }
 
 #[test]
-fn a_failed_join_is_retried_after_its_pause_and_not_for_ever() {
+fn failed_join_is_retried_with_backoff_up_to_limit() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -205,7 +205,7 @@ fn a_failed_join_is_retried_after_its_pause_and_not_for_ever() {
 }
 
 #[test]
-fn a_failure_after_the_join_undoes_nothing() {
+fn failure_after_join_keeps_completed_steps() {
     let (step, kind) = ("ready", JobKind::WaitReady);
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
@@ -225,7 +225,7 @@ fn a_failure_after_the_join_undoes_nothing() {
 }
 
 #[test]
-fn a_node_gets_one_token_of_its_own_cluster_and_it_is_deleted_after_the_join() {
+fn node_gets_one_bootstrap_token_deleted_after_join() {
     let mut world = World::new();
     world.done(crate::world::create("c2"));
     world.control_plane(1, "cp1");
@@ -252,7 +252,7 @@ fn a_node_gets_one_token_of_its_own_cluster_and_it_is_deleted_after_the_join() {
 }
 
 #[test]
-fn steps_that_do_not_fit_are_not_instructed() {
+fn invalid_step_sequences_are_rejected() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -275,7 +275,7 @@ fn steps_that_do_not_fit_are_not_instructed() {
 }
 
 #[test]
-fn a_token_that_ends_while_it_is_applied_is_deleted_after() {
+fn token_revoked_during_creation_is_deleted_afterwards() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -290,7 +290,7 @@ fn a_token_that_ends_while_it_is_applied_is_deleted_after() {
     assert_eq!(world.state.bootstrap_tokens[&"b".into()].state, BootstrapTokenState::Deleted);
 }
 
-/// Three control planes that have joined.
+/// Returns a cluster with 3 joined control planes.
 fn three() -> World {
     let mut world = World::new();
     for (machine, name) in [(1, "cp1"), (2, "cp2"), (3, "cp3")] {
@@ -301,7 +301,7 @@ fn three() -> World {
 }
 
 #[test]
-fn one_worker_that_gets_further_wakes_no_other() {
+fn worker_progress_does_not_change_other_workers() {
     let mut world = three();
     let (one, two) = (world.worker(4), world.worker(5));
     world.advance_to(&one, JobKind::JoinWorker);
@@ -313,7 +313,7 @@ fn one_worker_that_gets_further_wakes_no_other() {
 }
 
 #[test]
-fn a_verdict_is_on_the_report_that_was_seen_and_said_once() {
+fn preflight_verdict_requires_current_report_and_is_idempotent() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     let verdict = JudgePreflight { node: node.clone(), revision: 1, problem: "kubelet v1.40 is too new".into() };
@@ -329,7 +329,7 @@ fn a_verdict_is_on_the_report_that_was_seen_and_said_once() {
 }
 
 #[test]
-fn what_the_cluster_file_is_to_blame_for_is_told_once_for_a_pool_and_stands_in_each_record() {
+fn configuration_error_fails_each_node_but_emits_one_event() {
     let (mut world, _, _) = two_at_etcd();
     let workers = [world.worker(7), world.worker(8)];
     for worker in &workers {

@@ -1,4 +1,4 @@
-//! Manifests, and the certificates with which operators use a cluster's API.
+//! Tests of manifests and of users' client certificates for a cluster's API.
 
 use muster_state::{
     ClusterId, Reason, Refusal,
@@ -50,7 +50,7 @@ fn apply(world: &mut World, revision: u64, problem: Option<&str>) -> ManifestsOu
 }
 
 #[test]
-fn manifests_are_due_until_their_present_revision_is_applied() {
+fn manifests_are_due_until_current_revision_is_applied() {
     let mut world = formed();
     world.done(manifests(1));
     assert!(matches!(world.apply(manifests(1)), Err(Refusal::Changed { now: 1, .. })));
@@ -67,7 +67,7 @@ fn manifests_are_due_until_their_present_revision_is_applied() {
 }
 
 #[test]
-fn manifests_that_fail_again_for_another_reason_have_failed_since_the_first_try() {
+fn repeated_manifest_failure_keeps_first_failure_time() {
     let mut world = formed();
     world.done(manifests(1));
     let mut fail = |why: &str| {
@@ -80,7 +80,7 @@ fn manifests_that_fail_again_for_another_reason_have_failed_since_the_first_try(
 }
 
 #[test]
-fn a_certificate_is_released_only_for_the_key_and_role_that_an_operator_has_at_that_moment() {
+fn client_certificate_requires_users_current_key_and_role() {
     let mut world = formed();
     let end_ms = world.now_ms + 60_000;
     world.done(ann());
@@ -103,7 +103,7 @@ fn a_certificate_is_released_only_for_the_key_and_role_that_an_operator_has_at_t
 }
 
 #[test]
-fn rbac_and_operator_bindings_are_recorded_separately_and_each_use_of_admin_rights_for_rbac_is_an_event() {
+fn rbac_and_user_bindings_are_recorded_separately() {
     let mut world = formed();
     let flags = |world: &World| (cluster(world).rbac_installed, cluster(world).operators_bound);
     assert_eq!(flags(&world), (false, false));

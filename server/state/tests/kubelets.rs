@@ -1,4 +1,4 @@
-//! Certificate requests of kubelets that have joined: renewals, and what their own servers show.
+//! Tests of CSRs from joined kubelets: client certificate renewals and serving certificates.
 
 use muster_state::{
     command::{ApproveNode, LockNode, MintBootstrapToken, RemoveNode},
@@ -11,7 +11,7 @@ use crate::{
     world::{HOUR_MS, name, secret},
 };
 
-/// What the kubelet of `user` asks for when it renews its certificate.
+/// Returns the renewal CSR that the kubelet of node `user` submits for node `subject`.
 fn claim(user: &str, subject: &str) -> CsrClaim {
     CsrClaim {
         signer: CLIENT_SIGNER.into(),
@@ -27,9 +27,10 @@ fn claim(user: &str, subject: &str) -> CsrClaim {
     }
 }
 
-/// It shows a certificate that lives for a year, and would renew it for ever.
+/// A removed node's kubelet has a certificate that is valid for a year, and could otherwise renew
+/// it forever.
 #[test]
-fn the_kubelet_of_a_removed_node_is_not_renewed_until_another_machine_gets_its_name() {
+fn removed_node_cannot_renew_until_name_is_reassigned() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     world.done(RemoveNode { node: id, reason: "scrapped".into(), force: false });
@@ -46,9 +47,10 @@ fn the_kubelet_of_a_removed_node_is_not_renewed_until_another_machine_gets_its_n
     assert_eq!(ask(&mut world, "r2", &claim(&own, &own)), CsrDecision::Approve);
 }
 
-/// The cluster's own approver of renewals is taken away with the one of first requests.
+/// Muster must approve renewals, because the cluster's auto-approval of renewals is removed
+/// together with that of initial CSRs.
 #[test]
-fn a_kubelet_renews_its_certificate_for_its_own_name_and_nothing_else() {
+fn kubelet_renews_only_its_own_client_certificate() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     assert_eq!(ask(&mut world, "r1", &claim(&own, &own)), CsrDecision::Approve);
@@ -68,7 +70,7 @@ fn a_kubelet_renews_its_certificate_for_its_own_name_and_nothing_else() {
 }
 
 #[test]
-fn a_kubelets_server_is_certified_for_its_own_name_and_a_declared_address_only() {
+fn serving_csr_allows_only_own_name_and_declared_address() {
     let (mut world, _, _) = mk_joining();
     let node = world.pending(4);
     world.done(ApproveNode { pool: Some("workers".into()), name: Some(name("w-listed")), ..world.approval(&node) });
@@ -106,7 +108,7 @@ fn a_kubelets_server_is_certified_for_its_own_name_and_a_declared_address_only()
 }
 
 #[test]
-fn a_worker_gets_neither_a_name_of_the_api_server_nor_a_serving_certificate_for_it() {
+fn worker_cannot_get_api_server_name_or_certificate() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
     let mut serving = CsrClaim {

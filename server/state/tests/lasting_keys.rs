@@ -1,4 +1,5 @@
-//! Workers that come back by a key that outlives the power, and all who do not.
+//! Tests of diskless workers that re-enrol after a reboot with a device key, and of the cases that
+//! are rejected.
 
 use std::collections::BTreeMap;
 
@@ -23,12 +24,12 @@ fn facts() -> Facts {
     Facts { ephemeral_state: true, ..world::facts(9) }
 }
 
-/// Machine 9 after a boot, with these new keys.
+/// Returns the enrolment of machine 9 after a boot, with new keys derived from `keys`.
 fn boot(keys: u8, lasting_key: Option<ProvedKey>) -> Enrol {
     Enrol { facts: facts(), lasting_key, ..enrol(keys, None) }
 }
 
-/// Machine 9 as a worker that is Ready and attached.
+/// Adds machine 9 as a Ready worker with a connected agent.
 fn with_worker(mut world: World, lasting_key: Option<ProvedKey>) -> (World, NodeId) {
     world.control_plane(1, "cp1");
     let token = Some(world.token("t-pool", "workers", None, 5));
@@ -82,7 +83,7 @@ fn renewal(world: &World, id: &NodeId, lasting_key: Option<ProvedKey>) -> RenewI
 }
 
 #[test]
-fn a_worker_comes_back_as_its_own_record_joins_again_and_then_does_its_jobs() {
+fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let (place, order) = (world.node(&id).placement().cloned(), world.done(crate::jobs::inspect(&id)));
     lose_power(&mut world, &id);
@@ -102,7 +103,7 @@ fn a_worker_comes_back_as_its_own_record_joins_again_and_then_does_its_jobs() {
 }
 
 #[test]
-fn its_marks_without_its_key_let_nobody_in_and_keep_it_from_nothing() {
+fn spoofed_hardware_ids_neither_admit_nor_block_returning_worker() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     let strangers = [boot(20, None), boot(21, Some(ProvedKey { key: digest(201), ..TPM }))];
@@ -114,7 +115,7 @@ fn its_marks_without_its_key_let_nobody_in_and_keep_it_from_nothing() {
 }
 
 #[test]
-fn a_queue_that_strangers_have_filled_has_room_for_it() {
+fn returning_worker_bypasses_full_pending_queue() {
     let (mut world, _) = with_worker(World::new(), Some(TPM));
     for number in 0..limits::PENDING_PER_ADDRESS_MAX {
         let mut key = digest(0);
@@ -130,7 +131,7 @@ fn a_queue_that_strangers_have_filled_has_room_for_it() {
 }
 
 #[test]
-fn who_is_back_before_its_stream_was_missed_waits_until_the_node_is_gone() {
+fn early_return_waits_for_disconnect_grace_period() {
     for (how, after_ms) in
         [(StreamEnd::Silent, limits::RETURN_AFTER_MS), (StreamEnd::Unseen, limits::RETURN_UNSEEN_AFTER_MS)]
     {
@@ -147,7 +148,7 @@ fn who_is_back_before_its_stream_was_missed_waits_until_the_node_is_gone() {
 }
 
 #[test]
-fn a_copy_is_not_let_in_while_the_first_runs_and_after_that_the_key_counts_for_neither() {
+fn device_key_copied_from_running_node_is_invalidated() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     let copy = world.done(boot(20, Some(TPM))).node;
     attach(&mut world, &id);
@@ -162,7 +163,7 @@ fn a_copy_is_not_let_in_while_the_first_runs_and_after_that_the_key_counts_for_n
 }
 
 #[test]
-fn a_copy_that_got_in_while_the_first_was_cut_off_is_locked_out_when_that_is_back() {
+fn node_is_locked_when_original_returns_after_copy() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
@@ -171,7 +172,7 @@ fn a_copy_that_got_in_while_the_first_was_cut_off_is_locked_out_when_that_is_bac
 }
 
 #[test]
-fn two_that_wait_with_one_key_both_wait_and_an_entry_of_the_boot_before_does_not_count() {
+fn two_live_claimants_of_device_key_both_stay_pending() {
     for answers in [true, false] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         world.done(boot(20, Some(TPM)));
@@ -186,7 +187,7 @@ fn two_that_wait_with_one_key_both_wait_and_an_entry_of_the_boot_before_does_not
 }
 
 #[test]
-fn a_clone_with_hardware_of_its_own_is_another_machine_and_gets_no_lasting_key() {
+fn clone_on_other_hardware_gets_no_device_key() {
     for token in [None, Some(world::shown("t-pool"))] {
         let (mut world, id) = with_worker(World::new(), Some(TPM));
         lose_power(&mut world, &id);
@@ -197,7 +198,7 @@ fn a_clone_with_hardware_of_its_own_is_another_machine_and_gets_no_lasting_key()
 }
 
 #[test]
-fn a_node_that_its_cluster_shows_as_ready_is_not_gone() {
+fn return_waits_while_kubernetes_node_is_ready() {
     let (mut world, id) = with_worker(World::with_approval(), Some(TPM));
     let (cluster, name) = (muster_state::ClusterId::from("c1"), world.node(&id).placement().unwrap().name.clone());
     let (condition, message) = (LinkCondition::Connected, String::new());
@@ -215,7 +216,7 @@ fn a_node_that_its_cluster_shows_as_ready_is_not_gone() {
 }
 
 #[test]
-fn nobody_comes_back_by_itself_as_a_node_that_is_locked_removed_restored_or_cannot_be_asked() {
+fn locked_removed_restored_or_unverifiable_node_cannot_return() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     let away = || World { state: world.state.clone(), now_ms: world.now_ms };
@@ -245,7 +246,7 @@ fn nobody_comes_back_by_itself_as_a_node_that_is_locked_removed_restored_or_cann
 }
 
 #[test]
-fn a_control_plane_gets_no_lasting_key_and_waits_for_a_person() {
+fn control_plane_gets_no_device_key_and_needs_approval() {
     let mut world = World::new();
     let token = Some(world.token("t-cp", "control", Some("cp1"), 1));
     let id = world.done(Enrol { token, ..boot(9, Some(TPM)) }).node;
@@ -255,7 +256,7 @@ fn a_control_plane_gets_no_lasting_key_and_waits_for_a_person() {
 }
 
 #[test]
-fn no_key_is_certified_that_the_lasting_key_has_not_signed() {
+fn new_certificate_requires_device_key_signature() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     for other in [None, Some(ProvedKey { key: digest(201), ..TPM })] {
         assert!(world.apply(renewal(&world, &id, other)).unwrap_err().to_string().contains("lasting key"));
@@ -268,7 +269,7 @@ fn no_key_is_certified_that_the_lasting_key_has_not_signed() {
 }
 
 #[test]
-fn a_key_in_the_firmware_is_bound_once_and_counts_only_while_the_pool_allows_it() {
+fn firmware_key_is_bound_once_and_requires_pool_setting() {
     let (mut world, id) = with_worker(World::new(), Some(FIRMWARE));
     world.done(renewal(&world, &id, Some(FIRMWARE)));
     world.done(world.confirmation(&id, digest(101)));
@@ -293,7 +294,7 @@ fn a_key_in_the_firmware_is_bound_once_and_counts_only_while_the_pool_allows_it(
 }
 
 #[test]
-fn its_own_node_from_before_is_no_failure_until_that_takes_too_long() {
+fn stale_node_object_fails_rejoin_only_after_timeout() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
@@ -311,7 +312,7 @@ fn its_own_node_from_before_is_no_failure_until_that_takes_too_long() {
 }
 
 #[test]
-fn the_labels_of_its_node_are_checked_once_that_is_ready_because_it_may_be_a_new_one() {
+fn labels_are_checked_once_returned_node_is_ready() {
     let mut world = World::new();
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[1].labels.insert("rack".into(), "7".into());
     let (mut world, id) = with_worker(world, Some(TPM));
@@ -325,7 +326,7 @@ fn the_labels_of_its_node_are_checked_once_that_is_ready_because_it_may_be_a_new
 }
 
 #[test]
-fn labels_that_its_pool_got_while_it_was_away_are_still_due_afterwards() {
+fn pool_labels_added_while_disconnected_stay_due() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     lose_power(&mut world, &id);
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[1].labels.insert("rack".into(), "7".into());

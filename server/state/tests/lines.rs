@@ -1,5 +1,5 @@
-//! Join lines that are for one name: the first request is approved if it is that kubelet's, and
-//! nothing else ever is.
+//! Tests of join commands bound to a node name: only the first CSR is approved, and only if it is
+//! that kubelet's.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ fn mint(id: &str, role: Role, node: &str) -> MintBootstrapToken {
     MintBootstrapToken { id: id.into(), cluster: "c1".into(), purpose, secret: secret(9), ttl_ms: HOUR_MS }
 }
 
-/// A cluster that is up, and a line for worker `w9` that has been printed.
+/// Returns a running cluster with an issued join command for worker `w9`.
 fn mk_printed() -> World {
     let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
@@ -62,7 +62,7 @@ fn events(world: &World, reason: &str) -> usize {
 }
 
 #[test]
-fn a_line_is_printed_before_the_cluster_has_a_control_plane_and_its_life_begins_with_that() {
+fn join_command_issued_before_init_does_not_expire() {
     let mut world = World::with_approval();
     world.done(mint("line", Role::Worker, "w9"));
     world.now_ms += 30 * HOUR_MS;
@@ -72,7 +72,7 @@ fn a_line_is_printed_before_the_cluster_has_a_control_plane_and_its_life_begins_
 }
 
 #[test]
-fn the_first_request_for_the_name_is_approved_without_a_person() {
+fn first_csr_for_bound_name_is_auto_approved() {
     let mut world = mk_printed();
     assert_eq!(world.state.line_name_of(&"c1".into(), &honest()), Some(&name("w9")));
     assert_eq!(world.state.line_name_of(&"c2".into(), &honest()), None);
@@ -84,7 +84,7 @@ fn the_first_request_for_the_name_is_approved_without_a_person() {
 }
 
 #[test]
-fn a_second_request_is_denied_and_takes_the_token_back_and_raises_an_alarm_once() {
+fn second_csr_is_denied_and_revokes_token() {
     let mut world = mk_printed();
     assert_eq!(ask(&mut world, "u1", &honest()), CsrDecision::Approve);
     for uid in 2..50 {
@@ -99,7 +99,7 @@ fn a_second_request_is_denied_and_takes_the_token_back_and_raises_an_alarm_once(
 }
 
 #[test]
-fn whatever_else_is_asked_for_with_the_lines_token_is_denied() {
+fn unexpected_csr_with_join_command_token_is_denied() {
     let with = |change: &dyn Fn(&mut CsrContent)| {
         let mut claim = honest();
         change(claim.content.as_mut().unwrap());
@@ -126,7 +126,7 @@ fn whatever_else_is_asked_for_with_the_lines_token_is_denied() {
 }
 
 #[test]
-fn a_line_that_has_ended_or_run_out_approves_nothing() {
+fn inactive_or_expired_join_command_approves_no_csr() {
     for state in [BootstrapTokenState::Minted, BootstrapTokenState::Ending, BootstrapTokenState::Deleted] {
         let mut world = mk_printed();
         world.state.bootstrap_tokens.get_mut(&TokenId::from("line")).unwrap().state = state;
@@ -141,7 +141,7 @@ fn a_line_that_has_ended_or_run_out_approves_nothing() {
 }
 
 #[test]
-fn a_name_that_a_node_holds_is_refused_before_and_after_the_line_is_printed() {
+fn join_command_cannot_take_existing_node_name() {
     let mut world = mk_printed();
     let taken = world.apply(mint("other", Role::ControlPlane, "cp1")).unwrap_err();
     assert!(matches!(taken, Refusal::NameTaken { .. }), "{taken}");
@@ -151,7 +151,7 @@ fn a_name_that_a_node_holds_is_refused_before_and_after_the_line_is_printed() {
 }
 
 #[test]
-fn a_new_line_for_a_name_ends_the_one_before() {
+fn new_join_command_revokes_previous_one_for_same_name() {
     let mut world = mk_printed();
     world.done(mint("line-2", Role::Worker, "w9"));
     let state = |id: &str| world.state.bootstrap_tokens[&TokenId::from(id)].state;
@@ -160,7 +160,7 @@ fn a_new_line_for_a_name_ends_the_one_before() {
 }
 
 #[test]
-fn a_line_by_file_for_a_name_is_judged_like_any_other_and_takes_the_place_of_the_one_before() {
+fn file_discovery_join_command_follows_same_csr_rules() {
     let mut world = mk_printed();
     let by_file = |id: &str, node: Option<&str>| {
         let purpose = Purpose::FileJoinCommand(Role::Worker, node.map(name));

@@ -1,5 +1,5 @@
-//! What a link to a cluster's API brings: who is Ready, and which certificate requests are
-//! approved. Attacks included.
+//! Tests of the data from the link to a cluster's API: node readiness and CSR approval, including
+//! attacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
-/// A world with worker `id` in the middle of its join, and the token it joins with.
+/// Returns a world with a joining worker, the worker's ID and its bootstrap token.
 pub(crate) fn mk_joining() -> (World, NodeId, TokenId) {
     let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
@@ -35,7 +35,7 @@ pub(crate) fn node_name(world: &World, id: &NodeId) -> String {
     world.node(id).placement().unwrap().name.to_string()
 }
 
-/// What the kubelet of that node asks for with that token.
+/// Returns the CSR that the kubelet of node `name` submits with `token`.
 pub(crate) fn honest(name: &str, token: &TokenId) -> CsrClaim {
     let content = CsrContent {
         common_names: vec![format!("system:node:{name}")],
@@ -52,7 +52,7 @@ pub(crate) fn honest(name: &str, token: &TokenId) -> CsrClaim {
     }
 }
 
-/// Whether the node's bootstrap token has ended, and the node may still try again.
+/// Returns whether the node's bootstrap token is revoked while the node may still retry.
 pub(crate) fn is_revoked_but_not_locked(world: &World, id: &NodeId) -> bool {
     world.state.coming_token(world.node(id)).is_none() && world.node(id).locked.is_none()
 }
@@ -77,7 +77,7 @@ pub(crate) fn has_event(world: &World, reason: &str) -> bool {
 }
 
 #[test]
-fn the_request_of_a_joining_nodes_own_kubelet_is_approved_as_often_as_it_is_asked_about() {
+fn joining_kubelet_csr_is_approved_idempotently() {
     let (mut world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -88,7 +88,7 @@ fn the_request_of_a_joining_nodes_own_kubelet_is_approved_as_often_as_it_is_aske
     assert!(has_event(&world, "CsrApproved") && world.node(&id).locked.is_none());
 }
 
-/// Every way in which a token's holder may ask for more than its machine's kubelet does.
+/// Returns malicious variants of `claim` that differ from what a kubelet requests.
 pub(crate) fn attacks(claim: &CsrClaim) -> Vec<(&'static str, CsrClaim)> {
     let content = claim.content.clone().unwrap();
     let with = |change: &dyn Fn(&mut CsrContent)| {
@@ -129,7 +129,7 @@ pub(crate) fn attacks(claim: &CsrClaim) -> Vec<(&'static str, CsrClaim)> {
 }
 
 #[test]
-fn whatever_else_is_asked_for_with_a_nodes_token_is_denied_and_told() {
+fn unexpected_csr_with_node_token_is_denied_with_event() {
     let (world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     for (what, attack) in attacks(&claim) {
@@ -144,7 +144,7 @@ fn whatever_else_is_asked_for_with_a_nodes_token_is_denied_and_told() {
 }
 
 #[test]
-fn every_request_is_denied_in_an_attempt_whose_kubelet_certificate_muster_issues() {
+fn csrs_are_denied_when_muster_issues_kubelet_certificate() {
     let (mut world, id, token) = mk_joining();
     let (steps, claim) = (vec![JobKind::JoinWorker], honest(&node_name(&world, &id), &token));
     world.state.nodes.get_mut(&id).unwrap().steps.clear();
@@ -155,7 +155,7 @@ fn every_request_is_denied_in_an_attempt_whose_kubelet_certificate_muster_issues
 }
 
 #[test]
-fn a_token_of_one_node_is_of_no_use_for_another() {
+fn node_token_cannot_request_another_nodes_certificate() {
     let (mut world, a, token_a) = mk_joining();
     let b = world.worker(3);
     world.advance_to(&b, JobKind::JoinWorker);
@@ -165,14 +165,14 @@ fn a_token_of_one_node_is_of_no_use_for_another() {
 }
 
 #[test]
-fn a_second_request_with_one_token_is_denied_and_ends_the_token_but_locks_no_node() {
+fn second_csr_revokes_token_without_locking_node() {
     let (mut world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
     assert!(is_denied(&ask(&mut world, "u2", &claim)));
     assert_eq!(world.state.bootstrap_tokens[&token].state, BootstrapTokenState::Ending);
     assert!(is_revoked_but_not_locked(&world, &id) && has_event(&world, "CsrDenied"));
-    // The first one, if nothing has been done about it yet, is denied too.
+    // The first CSR is now denied too, if it is still pending.
     assert!(is_denied(&ask(&mut world, "u1", &claim)));
     for uid in 3..200 {
         assert!(is_denied(&ask(&mut world, &format!("u{uid}"), &claim)));
@@ -185,7 +185,7 @@ fn a_second_request_with_one_token_is_denied_and_ends_the_token_but_locks_no_nod
 }
 
 #[test]
-fn a_token_that_has_ended_or_is_not_there_yet_or_belongs_to_nobody_approves_nothing() {
+fn inactive_expired_or_orphaned_token_approves_no_csr() {
     let (world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     let denied = |change: &dyn Fn(&mut World)| {
@@ -198,7 +198,7 @@ fn a_token_that_has_ended_or_is_not_there_yet_or_belongs_to_nobody_approves_noth
             world.state.bootstrap_tokens.values_mut().for_each(|token| token.state = wanted);
         }
     };
-    // A deleted token still authenticates for ten seconds.
+    // A deleted token still authenticates for 10 seconds.
     denied(&in_state(BootstrapTokenState::Deleted));
     denied(&in_state(BootstrapTokenState::Ending));
     denied(&in_state(BootstrapTokenState::Minted));
@@ -214,7 +214,7 @@ fn a_token_that_has_ended_or_is_not_there_yet_or_belongs_to_nobody_approves_noth
 }
 
 #[test]
-fn what_is_not_musters_is_left_alone_and_a_join_lines_request_waits_for_a_person() {
+fn foreign_csr_is_ignored_and_join_command_csr_waits() {
     let (mut world, id, token) = mk_joining();
     let name = node_name(&world, &id);
     let claim = honest(&name, &token);
@@ -230,13 +230,13 @@ fn what_is_not_musters_is_left_alone_and_a_join_lines_request_waits_for_a_person
 }
 
 #[test]
-fn requests_are_ignored_in_a_cluster_that_approves_them_itself() {
+fn csrs_are_ignored_when_cluster_approves_them() {
     let mut world = World::new();
     assert_eq!(ask(&mut world, "u", &honest("w", &"first-c1".into())), CsrDecision::Ignore);
 }
 
 #[test]
-fn an_approval_is_not_repeated_after_a_lock_a_removal_a_revocation_or_a_failure() {
+fn approval_is_withdrawn_after_lock_removal_revocation_or_failure() {
     let (mut world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -254,7 +254,7 @@ fn an_approval_is_not_repeated_after_a_lock_a_removal_a_revocation_or_a_failure(
 }
 
 #[test]
-fn events_about_requests_without_a_nodes_token_are_rate_limited() {
+fn csr_events_without_node_token_are_rate_limited() {
     let (mut world, _, _) = mk_joining();
     let (claim, before) = (honest("w9", &"first-c1".into()), world.state.last_event);
     for number in 0..3 * limits::REQUESTS_TOLD_MAX {
@@ -269,7 +269,7 @@ fn events_about_requests_without_a_nodes_token_are_rate_limited() {
 }
 
 #[test]
-fn a_condition_is_told_when_it_changes_and_not_with_every_sentence() {
+fn link_event_is_emitted_only_on_condition_change() {
     let mut world = World::with_approval();
     let mut record = |condition, message: &str| {
         world.done(RecordLink { cluster: "c1".into(), condition, message: message.into(), cluster_info_public: None });
@@ -281,7 +281,7 @@ fn a_condition_is_told_when_it_changes_and_not_with_every_sentence() {
 }
 
 #[test]
-fn ready_is_what_the_api_says_of_a_joined_node() {
+fn joined_node_readiness_follows_kubernetes_api() {
     let (mut world, id, _) = mk_joining();
     let name = world.node(&id).placement().unwrap().name.clone();
     for _ in 0..20 {
@@ -309,7 +309,7 @@ fn ready_is_what_the_api_says_of_a_joined_node() {
 }
 
 #[test]
-fn a_tokens_lifetime_begins_when_its_secret_is_about_to_be_made() {
+fn token_lifetime_starts_when_secret_creation_starts() {
     let (mut world, _, token) = mk_joining();
     let state = |world: &World| world.state.bootstrap_tokens[&token].state;
     world.state.bootstrap_tokens.get_mut(&token).unwrap().state = BootstrapTokenState::Minted;
@@ -350,10 +350,11 @@ fn texts() -> impl Strategy<Value = Vec<String>> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
-    /// Whatever a token's holder asks for, what is approved is what its own kubelet asks for.
+    /// Of all CSRs that a token's holder can submit, only the one that its kubelet would submit is
+    /// approved.
     #[test]
     #[ignore = "e2e: slow"]
-    fn only_the_kubelets_own_request_is_approved(
+    fn only_exact_kubelet_csr_is_approved(
         names in texts(), organizations in texts(), groups in texts(), usages in texts(), dns in texts(), honest_parts in 0_u8..32,
     ) {
         let (mut world, id, token) = mk_joining();

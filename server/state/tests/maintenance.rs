@@ -1,4 +1,5 @@
-//! Upgrades, drains and reboots, by the real commands. The planner alone is tried in `histories`.
+//! Tests of upgrades, drains and reboots through the real commands. `histories` tests the planner
+//! in isolation.
 
 mod health;
 mod histories;
@@ -49,16 +50,16 @@ fn id(machine: u8) -> NodeId {
     NodeId::from(format!("{machine:02}node"))
 }
 
-/// Three control planes and two workers whose agents do each job at once.
+/// A cluster of 3 control planes and 2 workers whose agents complete each job immediately.
 struct Fleet {
     world: World,
-    /// What the members of etcd say.
+    /// The version that each etcd member reports; empty if it does not respond.
     etcd: [&'static str; 3],
     /// The Nodes that are not Ready.
     not_ready: Vec<String>,
     /// The Nodes that have a cordon which Muster did not set.
     cordoned: Vec<String>,
-    /// The machines' own jobs that were done, with their arguments.
+    /// The completed maintenance jobs, with their arguments.
     done: Vec<(NodeId, JobKind, String)>,
     /// Whether an API server reports its new version after its upgrade.
     reports_versions: bool,
@@ -176,7 +177,7 @@ impl Fleet {
         outlook.map(|it| (it.plan.round, it.plan.survey)).unwrap_or_default()
     }
 
-    /// Does the leader's due work through the cluster's API.
+    /// Performs the leader's due work against the cluster's API.
     fn lead(&mut self) {
         let (round, survey) = self.due();
         if round {
@@ -191,7 +192,7 @@ impl Fleet {
         }
     }
 
-    /// Goes on until a job is open that `stops`, or until nothing has moved for ten seconds.
+    /// Runs until an open job matches `stops`, or until there is no progress for 10 seconds.
     fn run_until(&mut self, stops: impl Fn(&Job) -> bool) -> Option<Job> {
         let mut moved_ms = self.world.now_ms;
         while self.world.now_ms < moved_ms.max(self.cluster().maintenance.moved_ms) + 10_000 {
@@ -209,7 +210,7 @@ impl Fleet {
         None
     }
 
-    /// Starts the turn that a machine is due for, without evicting its Pods.
+    /// Starts the node's due maintenance turn, without evicting its Pods.
     fn begin_turn(&mut self, node: &NodeId) {
         self.world.done(self.round());
         self.advance();
@@ -228,7 +229,7 @@ impl Fleet {
 }
 
 #[test]
-fn two_minors_follow_each_other_and_only_the_first_control_plane_of_each_applies() {
+fn two_minor_upgrades_run_in_order_with_one_apply_each() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
     assert!(matches!(fleet.world.apply(upgrade(&[NEW])), Err(Refusal::Exists { .. })));
@@ -247,7 +248,7 @@ fn two_minors_follow_each_other_and_only_the_first_control_plane_of_each_applies
 }
 
 #[test]
-fn no_control_plane_is_upgraded_before_all_members_of_etcd_themselves_say_3_5_26() {
+fn control_plane_upgrade_waits_for_etcd_3_5_26_on_all_members() {
     let mut fleet = Fleet::new();
     fleet.etcd = ["3.5.24", "3.5.30", "3.5.9"];
     fleet.world.done(upgrade(&[NEW]));
@@ -263,12 +264,12 @@ fn no_control_plane_is_upgraded_before_all_members_of_etcd_themselves_say_3_5_26
 }
 
 #[test]
-fn a_failure_stops_the_others_and_its_retry_resets_nothing() {
+fn failed_job_halts_upgrade_and_retry_resets_nothing() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_until(|job| job.kind == JobKind::UpgradeKubelet && job.node > id(3)).unwrap();
     let (worker, steps) = (job.node.clone(), fleet.world.node(&job.node).steps.clone());
-    // The new kubelet is on its disk, and does not start.
+    // The new kubelet is installed but fails to start.
     fleet.says(&worker, NEW, |_| {});
     fleet.end(&job, failed("no cgroups"));
     fleet.run();
@@ -282,7 +283,7 @@ fn a_failure_stops_the_others_and_its_retry_resets_nothing() {
 }
 
 #[test]
-fn packages_that_were_installed_ahead_do_not_count_as_an_upgrade() {
+fn preinstalled_packages_do_not_count_as_upgrade() {
     let mut fleet = Fleet::new();
     for node in fleet.world.state.nodes.values_mut() {
         node.observation
@@ -297,7 +298,7 @@ fn packages_that_were_installed_ahead_do_not_count_as_an_upgrade() {
 }
 
 #[test]
-fn no_control_plane_is_stopped_beside_a_join_and_none_is_renewed_or_kept_in_between() {
+fn control_plane_upgrade_excludes_joins_renewals_and_drift_checks() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.kubeadm.join = json!({ "patches": { "directory": "/etc/patches" } }));
     let fourth = fleet.world.control_plane(7, "cp4");
@@ -321,7 +322,7 @@ fn no_control_plane_is_stopped_beside_a_join_and_none_is_renewed_or_kept_in_betw
 }
 
 #[test]
-fn a_member_that_joins_etcd_after_the_check_is_asked_too_and_takes_the_step() {
+fn etcd_version_is_rechecked_after_member_joins() {
     let mut fleet = Fleet::new();
     let fourth = fleet.world.control_plane(7, "cp4");
     fleet.world.advance_to(&fourth, JobKind::JoinPrepare);
@@ -338,7 +339,7 @@ fn a_member_that_joins_etcd_after_the_check_is_asked_too_and_takes_the_step() {
 }
 
 #[test]
-fn a_dead_worker_is_waited_for_until_it_is_skipped_and_a_control_plane_is_never_skipped() {
+fn dead_worker_can_be_skipped_but_control_plane_cannot() {
     let mut fleet = Fleet::new();
     fleet.leaves(&id(5));
     fleet.world.done(upgrade(&[NEW]));
@@ -355,7 +356,7 @@ fn a_dead_worker_is_waited_for_until_it_is_skipped_and_a_control_plane_is_never_
 }
 
 #[test]
-fn outside_of_its_hours_it_only_fetches_and_a_pause_holds_it_too() {
+fn upgrade_respects_maintenance_window_and_pause() {
     let mut fleet = Fleet::new();
     let hour = (fleet.world.now_ms / 3_600_000 + 2) % 24;
     fleet.configure(|spec| spec.maintenance = vec![format!("{hour}:00-{}:00", hour + 1)]);
@@ -371,7 +372,7 @@ fn outside_of_its_hours_it_only_fetches_and_a_pause_holds_it_too() {
 }
 
 #[test]
-fn a_cancelled_upgrade_lets_a_job_end_and_leaves_a_machine_that_failed_cordoned() {
+fn cancelled_upgrade_finishes_job_and_keeps_failed_node_cordoned() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&id(1), JobKind::UpgradeKubelet);
@@ -386,7 +387,7 @@ fn a_cancelled_upgrade_lets_a_job_end_and_leaves_a_machine_that_failed_cordoned(
 }
 
 #[test]
-fn an_upgrade_that_begins_again_does_not_call_its_own_snapshot_the_way_back() {
+fn restarted_upgrade_warns_that_rollback_needs_older_snapshot() {
     for (runs, is_said) in [(OLD, false), (NEW, true)] {
         let mut fleet = Fleet::new();
         fleet.says(&id(1), OLD, |hello| hello.preflight.api_server_version = runs.into());

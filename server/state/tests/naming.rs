@@ -1,5 +1,5 @@
-//! Names from claims: a machine gets the one that it asks for only if that is sure to be nobody
-//! else's.
+//! Tests of node names taken from a machine's claims: a claimed name is granted only if it cannot
+//! belong to another node.
 
 use muster_state::{
     ClaimedName, NodeId,
@@ -21,7 +21,7 @@ fn update(world: &World, names: &str) -> UpdateCluster {
     UpdateCluster::new("c1".into(), revision, with_names(world::spec("c1"), names))
 }
 
-/// All pools name their nodes by host name, and token `t` is for 99 workers.
+/// Returns a world in which all pools name nodes by host name, and token `t` admits 99 workers.
 fn named() -> World {
     let mut world = World::new();
     world.done(update(&world, "hostname"));
@@ -49,7 +49,7 @@ fn remove(world: &mut World, node: &NodeId) {
 }
 
 #[test]
-fn a_machine_with_a_token_gets_the_name_that_it_claims_only_if_it_is_free() {
+fn claimed_name_is_granted_only_if_free() {
     let mut world = named();
     world.control_plane(1, "cp1");
     world.token("t-w9", "workers", Some("w9"), 1);
@@ -70,7 +70,7 @@ fn a_machine_with_a_token_gets_the_name_that_it_claims_only_if_it_is_free() {
 }
 
 #[test]
-fn the_name_in_an_inventory_comes_before_the_claim() {
+fn inventory_name_overrides_claimed_name() {
     let mut world = named();
     let mut machine = claims(1, "a1", Some("t"));
     machine.facts.serial = "rack-7".into();
@@ -79,7 +79,7 @@ fn the_name_in_an_inventory_comes_before_the_claim() {
 }
 
 #[test]
-fn a_machine_that_gets_its_host_name_late_comes_in_while_its_token_is_good_and_uses_it_once() {
+fn late_hostname_admits_machine_while_token_is_valid() {
     let mut world = named();
     waits(&mut world, 1, "localhost", "no host name");
     waits(&mut world, 2, "localhost", "no host name");
@@ -90,7 +90,7 @@ fn a_machine_that_gets_its_host_name_late_comes_in_while_its_token_is_good_and_u
 }
 
 #[test]
-fn the_name_of_a_removed_node_stays_closed_after_its_machine_is_back_under_another() {
+fn removed_node_name_stays_reserved_after_machine_returns() {
     let mut world = named();
     let node = comes(&mut world, 1, "a1").node;
     remove(&mut world, &node);
@@ -104,7 +104,7 @@ fn the_name_of_a_removed_node_stays_closed_after_its_machine_is_back_under_anoth
 }
 
 #[test]
-fn a_cluster_that_cannot_remember_one_more_name_gives_none_by_a_claim() {
+fn full_past_names_list_disables_claimed_names() {
     let mut world = named();
     let node = comes(&mut world, 1, "a1").node;
     let past = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().past_names;
@@ -115,7 +115,7 @@ fn a_cluster_that_cannot_remember_one_more_name_gives_none_by_a_claim() {
 }
 
 #[test]
-fn in_an_imported_cluster_a_claimed_name_needs_a_person() {
+fn imported_cluster_requires_approval_for_claimed_name() {
     let mut world = World::new();
     let brought = world::brought("c7");
     world.done(CreateCluster { spec: with_names(brought.spec.clone(), "hostname"), ..brought });
@@ -124,7 +124,7 @@ fn in_an_imported_cluster_a_claimed_name_needs_a_person() {
 }
 
 #[test]
-fn an_approval_without_a_name_takes_the_claim_only_where_the_pool_says_so() {
+fn approval_uses_claimed_name_only_if_pool_allows() {
     for (names, hostname, given) in [("hostname", "a1", "a1"), ("hostname", "localhost", ""), ("", "a1", "")] {
         let mut world = World::new();
         world.done(update(&world, names));
@@ -135,7 +135,7 @@ fn an_approval_without_a_name_takes_the_claim_only_where_the_pool_says_so() {
 }
 
 #[test]
-fn a_node_that_cannot_attach_because_of_its_clock_has_that_noted() {
+fn wrong_clock_is_recorded_on_reenrolment() {
     let mut world = named();
     let node = comes(&mut world, 1, "a1").node;
     for day in ["1970-01-01", ""] {

@@ -1,4 +1,4 @@
-//! Who commands the fleet, and who does not any more.
+//! Tests of adding, renewing and revoking users.
 
 use muster_state::{
     Command, CommandEnvelope, Reason, Refusal, Request,
@@ -26,7 +26,7 @@ fn role(world: &World, name: &str, key: u8) -> Option<OperatorRole> {
 }
 
 #[test]
-fn an_operator_commands_with_one_key_until_it_is_revoked_and_it_is_told() {
+fn user_key_is_valid_until_revoked() {
     let mut world = World::new();
     world.done(of_host(1, 1));
     world.done(add("ann", 2, Approve));
@@ -42,7 +42,7 @@ fn an_operator_commands_with_one_key_until_it_is_revoked_and_it_is_told() {
     assert!(told.warning && told.reason == Reason::OperatorRevoked && told.message.contains("operator ann"));
     assert_eq!(role(&world, "ann", 2), None);
     assert!(world.apply(RenewOperator { name: "ann".into(), key: digest(2) }).is_err());
-    // The name may come back, the key may not, under whatever name.
+    // A revoked name can be reused, but a revoked key cannot, under any name.
     for name in ["ann", "bob"] {
         assert_eq!(world.apply(add(name, 2, Look)).unwrap_err().word(), "Invalid", "{name}");
     }
@@ -51,7 +51,7 @@ fn an_operator_commands_with_one_key_until_it_is_revoked_and_it_is_told() {
 }
 
 #[test]
-fn the_last_administrator_stays_and_root_on_a_voters_host_makes_a_new_one() {
+fn last_admin_cannot_be_revoked_and_voter_host_can_add_one() {
     let mut world = World::new();
     world.done(of_host(1, 1));
     world.done(add("ann", 2, Approve));
@@ -67,7 +67,7 @@ fn the_last_administrator_stays_and_root_on_a_voters_host_makes_a_new_one() {
 }
 
 #[test]
-fn names_of_hosts_are_for_their_servers_alone() {
+fn invalid_reserved_or_duplicate_user_names_are_rejected() {
     let mut world = World::new();
     for bad in ["", "Ann", "a b", "a/b", "ann.", "server-1", &"a".repeat(64)] {
         assert_eq!(world.apply(add(bad, 4, Look)).unwrap_err().word(), "Invalid", "{bad:?}");
@@ -80,7 +80,7 @@ fn names_of_hosts_are_for_their_servers_alone() {
 }
 
 #[test]
-fn whoever_is_root_on_a_removed_servers_host_commands_nothing_any_more() {
+fn removing_server_revokes_its_host_user_unless_last_admin() {
     let mut world = World::new();
     let remove = |server| RemoveServer { server, force: false, reason: String::new() };
     world.done(record_server(1));
@@ -91,7 +91,7 @@ fn whoever_is_root_on_a_removed_servers_host_commands_nothing_any_more() {
     world.done(remove(2));
     assert_eq!((role(&world, "server-1", 1), role(&world, "server-2", 2)), (Some(Administer), None));
 
-    // Nobody may be locked out: the last administrator stays, and is told of.
+    // To prevent a lockout, the last administrator is kept and an event is emitted.
     world.voter(3);
     world.done(remove(1));
     assert_eq!(role(&world, "server-1", 1), Some(Administer));
@@ -115,7 +115,7 @@ fn with_all(name: &str, asker: &str) -> RevokeOperator {
 }
 
 #[test]
-fn operators_who_revoke_and_add_each_other_still_go_with_who_added_the_first_and_whoever_asks_stays() {
+fn cascading_revocation_handles_cycles_and_spares_caller() {
     let mut world = World::new();
     world.done(add("ann", 1, Administer));
     by(&mut world, "ann", add("bob", 2, Administer));
@@ -136,7 +136,7 @@ fn operators_who_revoke_and_add_each_other_still_go_with_who_added_the_first_and
 }
 
 #[test]
-fn a_token_that_has_run_out_is_not_listed_and_its_maker_is_forgotten_with_it() {
+fn expired_token_is_dropped_from_creators_grants() {
     let mut world = World::new();
     world.done(add("ann", 1, Administer));
     by(&mut world, "ann", server_token("s1"));

@@ -1,4 +1,4 @@
-//! Safety pauses: what starts them, what they hold back, and what ends them.
+//! Tests of safety pauses: their triggers, the work that they block, and how they end.
 
 use muster_state::{
     NodeId, PauseReason, Refusal,
@@ -16,7 +16,7 @@ fn cluster(world: &World) -> &Cluster {
     &world.state.clusters[&"c1".into()]
 }
 
-/// Has a control plane report its clock offset, and certificates that are due.
+/// Makes a machine report its clock offset and certificates that are due for renewal.
 fn report(world: &mut World, machine: u8, clock_offset_ms: i64) {
     let id = NodeId::from(format!("{machine:02}node"));
     let mut hello = certificates::hello(&id, world::facts(machine), world.now_ms + 80 * DAY_MS, &[]);
@@ -24,7 +24,8 @@ fn report(world: &mut World, machine: u8, clock_offset_ms: i64) {
     world.done(hello);
 }
 
-/// A cluster in which a renewal, a settings check, a label check and a label change are due.
+/// Returns a cluster in which a renewal, a settings check, a label check and a label change are
+/// due.
 fn with_work_due() -> World {
     let mut world = World::busy();
     world.settle();
@@ -47,7 +48,7 @@ fn may_start(world: &World) -> [bool; 4] {
 }
 
 #[test]
-fn a_restore_pauses_drift_correction_until_the_cluster_file_is_applied() {
+fn restore_pauses_drift_correction_until_spec_is_applied() {
     let mut world = with_work_due();
     crate::restoring::restore(&mut world);
     assert_eq!(may_start(&world), [false; 4]);
@@ -56,7 +57,7 @@ fn a_restore_pauses_drift_correction_until_the_cluster_file_is_applied() {
 }
 
 #[test]
-fn a_rollback_pauses_until_a_resume_and_old_evidence_does_not_undo_that() {
+fn rollback_pauses_until_resume_and_ignores_old_evidence() {
     let mut world = with_work_due();
     let order = world.done(certificates::renew(&"01node".into()));
     let proof = RecordLostEntries { node: "04node".into(), issued_ms: world.now_ms };
@@ -70,7 +71,7 @@ fn a_rollback_pauses_until_a_resume_and_old_evidence_does_not_undo_that() {
 }
 
 #[test]
-fn a_clock_that_went_back_pauses_until_it_has_caught_up_or_a_user_resumes() {
+fn backward_clock_jump_pauses_until_caught_up_or_resumed() {
     let mut world = with_work_due();
     assert_eq!(RecordClock::due(&world.state, world.now_ms, world.now_ms - 59_000), None);
     world.done(RecordClock::due(&world.state, world.now_ms, world.now_ms - DAY_MS).unwrap());
@@ -86,7 +87,7 @@ fn a_clock_that_went_back_pauses_until_it_has_caught_up_or_a_user_resumes() {
 }
 
 #[test]
-fn only_a_majority_of_control_planes_pauses_for_a_clock_mismatch() {
+fn clock_mismatch_pauses_only_with_control_plane_majority() {
     let mut world = with_work_due();
     [1, 4, 5].into_iter().for_each(|machine| report(&mut world, machine, -3_600_000));
     assert_eq!(cluster(&world).safety_pause(), None);
@@ -98,7 +99,7 @@ fn only_a_majority_of_control_planes_pauses_for_a_clock_mismatch() {
 }
 
 #[test]
-fn a_users_pause_holds_renewals_unless_they_are_requested_or_the_certificates_have_expired() {
+fn user_pause_blocks_renewals_unless_requested_or_expired() {
     let mut world = with_work_due();
     world.done(steer(Steering::Pause));
     assert!(!may_start(&world)[0]);
@@ -108,7 +109,7 @@ fn a_users_pause_holds_renewals_unless_they_are_requested_or_the_certificates_ha
 }
 
 #[test]
-fn a_machine_that_has_joined_prevents_init_also_against_a_resume() {
+fn already_joined_machine_blocks_init_despite_resume() {
     let (mut world, second) = (World::busy(), NodeId::from("02node"));
     let mut hello: RecordHello = world::hello(&second, world::facts(2));
     hello.preflight.joined = true;
@@ -122,7 +123,7 @@ fn a_machine_that_has_joined_prevents_init_also_against_a_resume() {
 }
 
 #[test]
-fn an_agent_that_finds_the_cluster_running_pauses_init_until_a_resume() {
+fn existing_cluster_found_by_agent_pauses_init_until_resume() {
     let (mut world, first) = (World::busy(), NodeId::from("01node"));
     world.advance_to(&first, JobKind::Init);
     world.report(&first, friendly::failure("ClusterExists", true));

@@ -1,5 +1,5 @@
-//! Random histories: whatever is asked, in whatever order, equal history gives equal bytes and
-//! nothing that must hold is broken (`world/invariants.rs` looks after every command).
+//! Property tests with random command histories: equal histories produce identical snapshots, and
+//! no invariant is violated. `world/invariants.rs` checks the invariants after every command.
 
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, Stamp, State, TokenId,
@@ -16,7 +16,8 @@ use proptest::{collection::vec, prelude::*, test_runner::Config};
 use crate::world::friendly::done;
 use crate::world::{self, DAY_MS, HOUR_MS, World, friendly, invariants};
 
-/// One random choice: what, and three numbers that pick from what there is.
+/// A random input: a command selector, 3 numbers that select its arguments, a time step and an
+/// optional request ID.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Choice {
     pub(crate) what: u8,
@@ -58,7 +59,7 @@ fn cluster(state: &State, by: u8) -> ClusterId {
     pick(state.clusters.keys().cloned(), by).unwrap_or_else(|| "nowhere".into())
 }
 
-/// The command that a choice means in a state.
+/// Builds the command that `choice` selects in `state`.
 fn envelope(state: &State, choice: Choice) -> CommandEnvelope {
     let command = command(state, choice.what % 58, choice.picks);
     let request = choice.request.map(|id| Request {
@@ -71,7 +72,7 @@ fn envelope(state: &State, choice: Choice) -> CommandEnvelope {
 
 fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
     match what {
-        // Half of all choices take something forward, else no history would get far.
+        // Half of all choices make normal progress; otherwise no history would get far.
         0..24 | 54.. => pick(friendly::next(state), picks[0]).unwrap_or_else(|| Sweep {}.into()),
         24..32 => machines(state, what, picks),
         32..40 => operators(state, what, picks),
@@ -80,7 +81,7 @@ fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
     }
 }
 
-/// What is asked of Muster's own servers: by themselves, by operators, by the leader.
+/// Returns a random server management command, as sent by a server, a user or the leader.
 fn servers(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let server = pick(state.servers.keys().copied(), a).unwrap_or(1);
     let known = state.servers.get(&server);
@@ -144,11 +145,11 @@ fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
             let token =
                 pick(state.enrolment_tokens.keys(), b).map(|token| (token.clone(), world::shown(token.as_str()).1));
             let mut enrol = world::enrol(a % 12, token.filter(|_| c % 4 != 0));
-            // Ids are minted anew for each request, and now and then one is not.
+            // Each request gets a new ID, except for an occasional duplicate.
             if c % 16 != 2 {
                 enrol.candidate = format!("{}-{}", enrol.candidate, state.last_event).as_str().into();
             }
-            // Now and then the same hardware or id under another key.
+            // Occasionally reuse the hardware or ID with a different key.
             enrol.key = world::digest(a % 12 + 12 * u8::from(c % 8 == 1));
             enrol.facts.hostname = format!("host-{}", c % 2);
             enrol.into()
@@ -175,7 +176,7 @@ fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     }
 }
 
-/// Some report of a node: on any of its steps, of this attempt or the one before, good or bad.
+/// Returns a random report on any of the node's steps, for the current or previous attempt.
 fn reported(node: Option<&Node>, b: u8, c: u8) -> Option<Command> {
     let node = node?;
     let step = pick(&node.steps, b).map(|step| step.kind).or(Some(JobKind::JoinEtcd))?;
@@ -307,7 +308,7 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     }
 }
 
-/// Plays choices on a world, watched, and gives the history that came of it.
+/// Applies the choices to `world`, checking invariants, and returns the resulting history.
 pub(crate) fn play(world: &mut World, choices: &[Choice]) -> Vec<(Stamp, CommandEnvelope)> {
     let mut history = Vec::new();
     for choice in choices {
@@ -334,7 +335,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn equal_history_gives_equal_bytes_and_a_snapshot_at_any_point_changes_nothing(
+    fn replay_is_deterministic_across_snapshot_and_restore(
         choices in choices(160),
         at in any::<prop::sample::Index>(),
     ) {
@@ -346,7 +347,7 @@ proptest! {
             if number == at {
                 let kept = bytes(&again);
                 let restored = State::from_snapshot(&kept).expect("a snapshot is read");
-                // What is not stored but follows from what is must come out alike.
+                // Derived fields, which are not stored, must be rebuilt identically.
                 prop_assert_eq!(&restored, &again);
                 again = restored;
                 prop_assert_eq!(&bytes(&again), &kept);
@@ -358,7 +359,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn whatever_happened_the_fleet_goes_on_when_everybody_does_what_is_next(choices in choices(120)) {
+    fn fleet_converges_after_any_history(choices in choices(120)) {
         let mut world = World::busy();
         play(&mut world, &choices);
         world.now_ms = world.state.now_ms + HOUR_MS;
@@ -373,7 +374,7 @@ proptest! {
                 prop_assert!(node.steps.iter().all(|step| !can_go_on || step.state == JobState::Done));
             }
         }
-        // The leader's work on the servers came to its end too.
+        // The leader's server management work has also finished.
         prop_assert!(!world.state.is_epoch_due());
         for server in world.state.servers_that_are(ServerStanding::Voter) {
             prop_assert!(world.state.holds_data_keys(server.id), "server {} votes and can open nothing", server.id);

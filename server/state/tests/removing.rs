@@ -1,4 +1,4 @@
-//! Who was removed or denied, and comes again.
+//! Tests of removed or denied machines that try to enrol again.
 
 use muster_state::{
     Digest, TokenId,
@@ -7,10 +7,10 @@ use muster_state::{
 
 use crate::world::{World, digest, enrol, facts};
 
-/// With the key it had, or with the hardware: a thief may have either, and a token of its pool lies
-/// in `/proc/cmdline`.
+/// The machine is recognized by its old key or its hardware. A thief may have either, and a pool
+/// token is readable in `/proc/cmdline`.
 #[test]
-fn no_token_of_a_pool_lets_a_removed_machine_in_again_but_a_later_one_for_its_name_or_an_operator_does() {
+fn removed_machine_needs_newer_named_token_to_reenrol() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 9);
     let early = world.token("early", "workers", Some("w1"), 1);
@@ -39,7 +39,7 @@ fn no_token_of_a_pool_lets_a_removed_machine_in_again_but_a_later_one_for_its_na
 }
 
 #[test]
-fn a_denied_machine_with_another_key_and_a_token_waits_for_an_operator() {
+fn denied_machine_with_new_key_and_token_needs_approval() {
     let mut world = World::new();
     let node = world.enrol(1, None).unwrap().node;
     world.done(DenyNode { node, reason: "not ours".into() });

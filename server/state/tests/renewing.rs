@@ -1,4 +1,4 @@
-//! Bootstrap tokens that somebody still needs when they run out.
+//! Tests of renewing bootstrap tokens that would expire while still needed.
 
 use muster_state::{
     NodeId, TokenId,
@@ -9,7 +9,7 @@ use muster_state::{
 
 use crate::world::{HOUR_MS, World};
 
-/// A worker in the middle of its join, with a token that lives for an hour.
+/// Returns a joining worker whose bootstrap token is valid for 1 hour.
 fn mk_joining() -> (World, NodeId, TokenId) {
     let mut world = World::new();
     let first = world.control_plane(1, "cp1");
@@ -35,7 +35,7 @@ fn go(world: &mut World, token: &TokenId, to: TokenStep) {
 }
 
 #[test]
-fn a_token_is_renewed_when_its_node_could_not_join_in_the_time_that_is_left() {
+fn token_is_renewed_when_too_little_time_remains_to_join() {
     let (mut world, _, token) = mk_joining();
     assert_eq!(due(&world, true), []);
     world.now_ms = record(&world, &token).expires_ms - limits::JOIN_TAKES_MS;
@@ -48,7 +48,7 @@ fn a_token_is_renewed_when_its_node_could_not_join_in_the_time_that_is_left() {
 }
 
 #[test]
-fn the_record_says_what_the_secret_says_before_during_and_after_a_renewal() {
+fn recorded_expiry_matches_secret_throughout_renewal() {
     let (mut world, _, token) = mk_joining();
     let first_ms = record(&world, &token).expires_ms;
     world.now_ms = first_ms - 1_000;
@@ -66,7 +66,7 @@ fn the_record_says_what_the_secret_says_before_during_and_after_a_renewal() {
 }
 
 #[test]
-fn a_token_that_has_ended_or_whose_node_has_joined_or_rests_is_not_renewed() {
+fn token_is_not_renewed_after_revocation_join_or_failure() {
     let (mut world, id, token) = mk_joining();
     world.now_ms = record(&world, &token).expires_ms - 1_000;
     let mut done = World { state: world.state.clone(), now_ms: world.now_ms };

@@ -1,4 +1,4 @@
-//! Requests that come again, and the time.
+//! Tests of request deduplication and of the state's clock.
 
 use muster_state::{
     CommandEnvelope, Refusal, Reply, Request, Stamp, State,
@@ -17,7 +17,7 @@ fn create(id: &str, body: u8, cluster: &str) -> CommandEnvelope {
 }
 
 #[test]
-fn the_same_request_is_answered_alike_and_done_once() {
+fn repeated_request_is_applied_once_with_same_reply() {
     let mut world = World::new();
     let first = world.command(create("r1", 1, "c2")).reply;
     assert_eq!(first, Ok(Reply::CreateCluster("c2".into())));
@@ -31,7 +31,7 @@ fn the_same_request_is_answered_alike_and_done_once() {
 }
 
 #[test]
-fn a_request_id_with_another_body_or_command_is_refused() {
+fn request_id_reuse_with_different_content_is_rejected() {
     let mut world = World::new();
     world.command(create("r1", 1, "c2")).reply.unwrap();
     assert_eq!(world.command(create("r1", 2, "c3")).reply, Err(Refusal::RequestReused("r1".into())));
@@ -43,7 +43,7 @@ fn a_request_id_with_another_body_or_command_is_refused() {
 }
 
 #[test]
-fn a_refusal_is_remembered_like_any_reply() {
+fn repeated_request_returns_stored_refusal() {
     let mut world = World::new();
     let node = "01node".into();
     let lock =
@@ -56,7 +56,7 @@ fn a_refusal_is_remembered_like_any_reply() {
 }
 
 #[test]
-fn requests_that_could_look_like_others_are_refused() {
+fn malformed_request_id_is_rejected() {
     let mut world = World::new();
     for bad in ["", "a\nb", "a\0", &"a".repeat(limits::REQUEST_TEXT_MAX + 1)] {
         let refused = world.command(create(bad, 1, "c2")).reply.unwrap_err();
@@ -65,7 +65,7 @@ fn requests_that_could_look_like_others_are_refused() {
 }
 
 #[test]
-fn stored_replies_are_forgotten_by_age_and_by_number() {
+fn stored_replies_are_evicted_by_age_and_count() {
     let mut state = World::new().state;
     let mut now_ms = world::START_MS;
     let ask = |state: &mut State, id: u64, now_ms| {
@@ -86,7 +86,7 @@ fn stored_replies_are_forgotten_by_age_and_by_number() {
 }
 
 #[test]
-fn time_never_goes_back() {
+fn state_time_is_monotonic() {
     let mut world = World::new();
     world.now_ms -= DAY_MS;
     world.done(Sweep {});
@@ -94,7 +94,7 @@ fn time_never_goes_back() {
 }
 
 #[test]
-fn a_fleet_that_was_off_for_years_goes_on() {
+fn state_accepts_time_jump_of_years() {
     let mut world = World::new();
     world.now_ms += 3 * 365 * DAY_MS;
     world.done(Sweep {});
@@ -102,7 +102,7 @@ fn a_fleet_that_was_off_for_years_goes_on() {
 }
 
 #[test]
-fn a_snapshot_of_another_version_or_with_unknown_fields_is_not_read() {
+fn unsupported_or_malformed_snapshot_is_rejected() {
     let text = String::from_utf8(World::new().state.to_snapshot().unwrap()).unwrap();
     for bad in [
         text.replacen(&format!("\"version\":{}", muster_state::version::newest()), "\"version\":200", 1),

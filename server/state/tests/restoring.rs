@@ -1,5 +1,5 @@
-//! A fleet that goes on from a backup: nothing that admits somebody survives, everything that says
-//! no does, and a machine that proves itself goes on where it was.
+//! Tests of restoring a fleet from a backup: all credentials are invalidated, locks and denials are
+//! kept, and a re-approved machine resumes as its previous node.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use muster_state::{
 use crate::golden::samples;
 use crate::world::{self, DAY_MS, START_MS, World, digest, enrol, invariants, name, shown};
 
-/// Above the epoch of a rich state.
+/// A data key epoch higher than any in `samples::rich`.
 const NEW_EPOCH: u32 = 3;
 
 fn mk_new_fleet() -> NewFleet {
@@ -39,13 +39,13 @@ fn restore_as_new(state: State) -> State {
     restored
 }
 
-/// The world goes on from a backup of itself.
+/// Replaces the world's state with one restored from a backup of it.
 pub(crate) fn restore(world: &mut World) {
     world.state = restore_as_new(world.state.clone());
     world.now_ms = world.state.now_ms;
 }
 
-/// How often a sealed secret stands in the state, whatever holds it.
+/// Counts the sealed secrets anywhere in a serialized state.
 fn count_sealed(value: &serde_json::Value) -> usize {
     match value {
         serde_json::Value::Object(fields) => {
@@ -58,7 +58,7 @@ fn count_sealed(value: &serde_json::Value) -> usize {
 }
 
 #[test]
-fn every_sealed_secret_has_a_name_and_is_sealed_anew() {
+fn restore_reseals_every_secret() {
     let state = samples::rich();
     let mut world = World { now_ms: state.now_ms, state };
     world.done(world::brought("c9"));
@@ -79,7 +79,7 @@ fn every_sealed_secret_has_a_name_and_is_sealed_anew() {
 }
 
 #[test]
-fn no_server_of_the_old_fleet_is_a_member_of_the_new_one_and_numbers_are_not_used_again() {
+fn restore_drops_servers_and_never_reuses_their_ids() {
     let state = samples::rich();
     let last = state.last_server;
     assert!(last > 1 && !state.server_tokens.is_empty());
@@ -91,7 +91,7 @@ fn no_server_of_the_old_fleet_is_a_member_of_the_new_one_and_numbers_are_not_use
 }
 
 #[test]
-fn the_root_stays_and_the_intermediates_do_not() {
+fn restore_keeps_root_ca_and_replaces_intermediates() {
     let state = samples::rich();
     let root = state.fleet.as_ref().unwrap().root.clone();
     let fleet = restore_as_new(state).fleet.unwrap();
@@ -100,7 +100,7 @@ fn the_root_stays_and_the_intermediates_do_not() {
 }
 
 #[test]
-fn a_state_without_a_fleet_or_with_a_used_epoch_is_refused() {
+fn restore_fails_on_missing_fleet_used_epoch_or_reseal_error() {
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(secret.clone());
     assert!(matches!(State::default().restore_as_new(mk_new_fleet(), reseal), Err(RestoreError::NotFounded)));
     let same = NewFleet { epoch: 1, ..mk_new_fleet() };
@@ -114,7 +114,7 @@ fn a_state_without_a_fleet_or_with_a_used_epoch_is_refused() {
 }
 
 #[test]
-fn spent_tokens_stay_spent_and_live_ones_are_void() {
+fn restore_revokes_live_tokens_and_keeps_spent_ones_spent() {
     let mut world = World::new();
     let spent = world.token("t-spent", "workers", None, 1);
     world.enrol(1, Some(spent.clone())).expect("admitted");
@@ -127,7 +127,7 @@ fn spent_tokens_stay_spent_and_live_ones_are_void() {
 }
 
 #[test]
-fn no_key_of_the_backup_is_accepted() {
+fn restore_invalidates_all_node_keys() {
     let mut world = World::busy();
     world.settle();
     let node = NodeId::from("04node");
@@ -149,7 +149,7 @@ fn no_key_of_the_backup_is_accepted() {
 }
 
 #[test]
-fn a_machine_with_a_key_that_the_backup_does_not_know_is_shown_as_such() {
+fn enrolment_after_restore_reports_changed_key() {
     let mut world = World::busy();
     restore(&mut world);
     let enrolled = world.enrol_as(4, "04again", 44, None);
@@ -157,8 +157,8 @@ fn a_machine_with_a_key_that_the_backup_does_not_know_is_shown_as_such() {
 }
 
 impl World {
-    /// The hardware of `machine` enrols under another id and with the key of that number, and
-    /// remembers which node it was.
+    /// Enrols the hardware of `machine` under a new ID and the key numbered `key`, claiming its
+    /// previous node ID.
     fn enrol_as(&mut self, machine: u8, id: &str, key: u8, token: Option<&str>) -> muster_state::command::Enrolled {
         let command = muster_state::command::Enrol {
             candidate: id.into(),
@@ -179,7 +179,7 @@ impl World {
 }
 
 #[test]
-fn an_approved_machine_goes_on_where_it_was_and_joins_nothing_again() {
+fn reapproved_machine_resumes_without_rejoining() {
     let mut world = World::busy();
     world.settle();
     let before = world.node(&"01node".into()).clone();
@@ -206,7 +206,7 @@ fn an_approved_machine_goes_on_where_it_was_and_joins_nothing_again() {
 }
 
 #[test]
-fn the_very_key_of_the_backup_may_come_back_too() {
+fn machine_can_be_reapproved_with_backed_up_key() {
     let mut world = World::busy();
     world.settle();
     restore(&mut world);
@@ -218,7 +218,7 @@ fn the_very_key_of_the_backup_may_come_back_too() {
 }
 
 #[test]
-fn a_machine_that_was_made_anew_since_the_backup_joins_anew_in_its_old_place() {
+fn machine_reinstalled_since_backup_rejoins_under_old_name() {
     let mut world = World::busy();
     world.settle();
     let place = world.node(&"04node".into()).placement().cloned().expect("admitted");
@@ -234,7 +234,7 @@ fn a_machine_that_was_made_anew_since_the_backup_joins_anew_in_its_old_place() {
 }
 
 #[test]
-fn a_control_plane_from_the_backup_is_not_given_away_under_another_name() {
+fn restored_control_plane_cannot_be_approved_under_another_name() {
     let mut world = World::busy();
     world.settle();
     restore(&mut world);
@@ -246,7 +246,7 @@ fn a_control_plane_from_the_backup_is_not_given_away_under_another_name() {
 }
 
 #[test]
-fn locks_and_denials_outlive_the_restore_and_the_queue_does_not() {
+fn restore_keeps_locks_and_denials_but_clears_queue() {
     let mut world = World::busy();
     world.settle();
     world.done(LockNode { node: "04node".into(), reason: "copied".into() });
@@ -261,7 +261,7 @@ fn locks_and_denials_outlive_the_restore_and_the_queue_does_not() {
 }
 
 #[test]
-fn a_machine_without_marks_is_recognised_by_the_name_of_its_token() {
+fn machine_without_hardware_ids_is_matched_by_token_name() {
     let mut world = World::new();
     world.token("t-cp1", "control", Some("cp1"), 1);
     let bare = |id: &str, key: u8, token: &str| muster_state::command::Enrol {
@@ -280,7 +280,7 @@ fn a_machine_without_marks_is_recognised_by_the_name_of_its_token() {
 }
 
 #[test]
-fn a_token_of_its_pool_suggests_the_name_that_the_machine_had() {
+fn pool_token_after_restore_suggests_previous_name() {
     let mut world = World::busy();
     let before = world.node(&"04node".into()).placement().cloned().expect("admitted");
     restore(&mut world);
@@ -291,7 +291,7 @@ fn a_token_of_its_pool_suggests_the_name_that_the_machine_had() {
 }
 
 #[test]
-fn open_tasks_and_stored_replies_are_of_the_old_fleet() {
+fn restore_closes_open_tasks_and_drops_stored_replies() {
     let state = samples::rich();
     assert!(state.tasks(&"c1".into()).any(|(job, _)| job.is_open()));
     assert!(serde_json::to_value(&state).unwrap()["replies"].as_object().is_some_and(|replies| !replies.is_empty()));
@@ -305,7 +305,7 @@ fn open_tasks_and_stored_replies_are_of_the_old_fleet() {
 }
 
 #[test]
-fn servers_and_their_tokens_are_of_the_old_fleet_and_its_first_server_registers_itself() {
+fn only_first_server_can_register_after_restore() {
     let state = samples::rich();
     let last = state.last_server;
     assert!(!state.servers.is_empty() && !state.server_tokens.is_empty());
@@ -319,7 +319,7 @@ fn servers_and_their_tokens_are_of_the_old_fleet_and_its_first_server_registers_
 }
 
 #[test]
-fn time_goes_on_from_the_later_of_backup_and_clock() {
+fn restored_time_is_later_of_backup_and_clock() {
     let late = NewFleet { now_ms: START_MS + 3 * 365 * 24 * 3600 * 1000, ..mk_new_fleet() };
     let reseal = |_: &SecretName, secret: &SealedSecret| Ok::<_, ()>(resealed(secret));
     let state = samples::rich().restore_as_new(late, reseal).unwrap();
@@ -331,7 +331,7 @@ fn time_goes_on_from_the_later_of_backup_and_clock() {
 }
 
 #[test]
-fn a_backup_is_decided_in_the_log_and_told() {
+fn backup_release_emits_warning_event() {
     let mut world = World::new();
     let release = || ReleaseBackup { key: digest(4), caller: "spiffe://f/operator/a".into(), server: "s".into() };
     world.done(release());

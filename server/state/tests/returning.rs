@@ -1,5 +1,6 @@
-//! Machines that come back without their keys, as those without a disk do at each reboot: workers
-//! by one word of an operator or by a token of their own, control planes one by one.
+//! Tests of machines that return without their keys, as diskless ones do after every reboot.
+//! Workers are readmitted by one approval or by their own token; control planes need individual
+//! approval.
 
 use muster_state::{
     Command, CommandEnvelope, NodeId, Refusal,
@@ -16,12 +17,12 @@ use crate::world::{
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
-/// The same hardware as `machine`, with new keys.
+/// Returns an enrolment with the hardware of `machine` and new keys.
 fn back(machine: u8, new_keys: u8, token: Option<(muster_state::TokenId, muster_state::Digest)>) -> Enrol {
     Enrol { facts: world::facts(machine), ..enrol(new_keys, token) }
 }
 
-/// An operator lets it in as what it was.
+/// Returns the approval that lets the machine replace its previous node.
 fn replacing(world: &World, machine: &NodeId) -> ApproveNode {
     ApproveNode { replace: true, ..world.approval(machine) }
 }
@@ -31,7 +32,7 @@ fn returns_as(world: &World, id: &NodeId) -> Option<String> {
 }
 
 #[test]
-fn a_worker_that_has_lost_its_keys_is_known_as_the_node_that_it_was() {
+fn worker_with_new_keys_is_matched_to_previous_node() {
     let mut world = World::busy();
     world.settle();
     let was = world.node(&"04node".into()).placement().expect("a worker").clone();
@@ -45,7 +46,7 @@ fn a_worker_that_has_lost_its_keys_is_known_as_the_node_that_it_was() {
 }
 
 #[test]
-fn nobody_is_taken_for_a_control_plane_or_for_a_node_that_is_there_or_locked() {
+fn control_plane_connected_or_locked_node_is_not_matched() {
     let mut world = World::busy();
     world.settle();
     let control_plane = world.done(back(2, 20, None)).node;
@@ -67,7 +68,7 @@ fn nobody_is_taken_for_a_control_plane_or_for_a_node_that_is_there_or_locked() {
 }
 
 #[test]
-fn a_token_of_one_node_lets_its_machine_in_after_each_reboot() {
+fn node_token_readmits_machine_after_each_reboot() {
     let mut world = World::new();
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
     let first = world.done(back(9, 1, Some(token.clone()))).node;
@@ -85,7 +86,7 @@ fn a_token_of_one_node_lets_its_machine_in_after_each_reboot() {
     assert_eq!(world.apply(back(9, 5, Some(token))), Err(Refusal::TokenSpent("t-diskless".into())));
 }
 
-/// A machine with a token of its own is back with new keys while its node still counts as attached.
+/// Re-enrols a machine with its own token and new keys while its node still counts as connected.
 fn mk_back_early() -> (World, NodeId, NodeId) {
     let mut world = World::new();
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
@@ -102,7 +103,7 @@ fn attach(world: &mut World, node: &NodeId) {
 }
 
 #[test]
-fn who_is_back_before_its_old_stream_was_missed_is_let_in_once_its_node_has_been_away() {
+fn early_returner_is_admitted_after_disconnect_timeout() {
     let (mut world, node, machine) = mk_back_early();
     assert!(!Sweep::is_due(&world.state, world.now_ms), "the node may still answer");
     world.now_ms += limits::NODE_AWAY_MS;
@@ -117,7 +118,7 @@ fn who_is_back_before_its_old_stream_was_missed_is_let_in_once_its_node_has_been
 }
 
 #[test]
-fn a_copy_that_waits_does_not_take_the_place_of_a_node_that_changes_servers() {
+fn pending_clone_does_not_replace_reconnecting_node() {
     let (mut world, node, machine) = mk_back_early();
     world.now_ms += limits::NODE_AWAY_MS;
     world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
@@ -129,7 +130,7 @@ fn a_copy_that_waits_does_not_take_the_place_of_a_node_that_changes_servers() {
 }
 
 #[test]
-fn a_copy_that_enrols_while_the_node_changes_servers_waits_and_is_not_let_in_when_it_is_back() {
+fn clone_enrolling_during_reconnect_stays_pending() {
     let mut world = World::new();
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
     let node = world.done(back(9, 1, Some(token.clone()))).node;
@@ -144,7 +145,7 @@ fn a_copy_that_enrols_while_the_node_changes_servers_waits_and_is_not_let_in_whe
 }
 
 #[test]
-fn who_waits_with_a_token_that_is_revoked_goes_on_waiting() {
+fn pending_machine_with_revoked_token_is_not_admitted() {
     let (mut world, node, _) = mk_back_early();
     world.done(RevokeToken { id: "t-diskless".into() });
     world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
@@ -153,7 +154,7 @@ fn who_waits_with_a_token_that_is_revoked_goes_on_waiting() {
 }
 
 #[test]
-fn a_control_planes_token_does_not_let_it_in_again() {
+fn control_plane_token_does_not_readmit_machine() {
     let mut world = World::new();
     let token = world.token("t-cp", "control", Some("cp9"), 3);
     assert!(world.done(back(9, 1, Some(token.clone()))).admitted);
@@ -161,7 +162,7 @@ fn a_control_planes_token_does_not_let_it_in_again() {
 }
 
 #[test]
-fn a_control_plane_that_lost_power_before_its_turn_at_etcd_is_back_by_one_word() {
+fn control_plane_is_replaceable_before_its_etcd_join() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -174,7 +175,7 @@ fn a_control_plane_that_lost_power_before_its_turn_at_etcd_is_back_by_one_word()
 }
 
 #[test]
-fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_left() {
+fn control_plane_rebooted_during_etcd_join_reuses_its_learner() {
     for (name, address, is_free) in [("", "192.0.2.2", true), ("", "192.0.2.3", false), ("cp2", "192.0.2.2", false)] {
         let mut world = World::new();
         world.control_plane(1, "cp1");

@@ -1,5 +1,5 @@
-//! One key in two hands, or on a machine that is not what it was: who is let go on, who is not, and
-//! what people are told.
+//! Tests of cloned identities and changed hardware: when a node continues, when it is locked, and
+//! what is reported.
 
 use muster_state::{
     Bytes, NodeId, Phase, Reason,
@@ -14,7 +14,7 @@ use crate::{
 };
 
 #[test]
-fn whoever_proves_an_earlier_key_to_enrol_gets_nothing_and_locks_the_node() {
+fn enrolling_with_retired_key_locks_node() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(renewal(&node, 1, 1, 101));
@@ -27,7 +27,7 @@ fn whoever_proves_an_earlier_key_to_enrol_gets_nothing_and_locks_the_node() {
 }
 
 #[test]
-fn the_key_of_a_renewal_may_be_proved_before_its_certificate_was_ever_used() {
+fn enrolling_with_pending_renewal_key_activates_it() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(renewal(&node, 1, 1, 101));
@@ -38,7 +38,7 @@ fn the_key_of_a_renewal_may_be_proved_before_its_certificate_was_ever_used() {
 }
 
 #[test]
-fn a_key_on_other_hardware_is_refused_while_its_machine_is_attached_and_locks_its_node_otherwise() {
+fn key_on_other_hardware_is_rejected_or_locks_node() {
     let mut world = World::new();
     let node = world.worker(2);
     let shown = |machine, instance: u64, stream| RecordHello {
@@ -49,7 +49,7 @@ fn a_key_on_other_hardware_is_refused_while_its_machine_is_attached_and_locks_it
     };
     world.done(shown(2, 1, 1));
     assert_eq!(world.apply(shown(3, 2, 2)).unwrap_err().word(), "KeyOfAnother");
-    // A new network card is no other machine.
+    // Replacing the NIC does not make it a different machine.
     let mut changed = shown(2, 1, 3);
     changed.facts.macs = vec!["02:00:00:00:00:99".into()];
     world.done(changed);
@@ -70,7 +70,7 @@ fn a_key_on_other_hardware_is_refused_while_its_machine_is_attached_and_locks_it
 }
 
 #[test]
-fn two_agents_that_take_a_nodes_place_from_each_other_lock_it_and_a_restart_does_not() {
+fn competing_agents_lock_node_but_restart_does_not() {
     let mut world = World::new();
     let node = world.worker(2);
     let shown = |instance: u64| RecordHello { key: Some(digest(2)), instance, ..hello(&node, facts(2)) };
@@ -87,7 +87,7 @@ fn two_agents_that_take_a_nodes_place_from_each_other_lock_it_and_a_restart_does
 }
 
 #[test]
-fn a_node_whose_machine_was_reset_is_not_shown_as_ready() {
+fn reset_machine_is_not_reported_ready() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.worker(2);
@@ -104,17 +104,17 @@ fn a_node_whose_machine_was_reset_is_not_shown_as_ready() {
 }
 
 #[test]
-fn a_machine_that_was_another_node_meanwhile_does_not_go_on_as_the_one_that_it_was() {
+fn machine_that_joined_elsewhere_locks_its_old_node() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.worker(2);
     world.settle();
     assert_eq!(world.node(&node).phase, Phase::Ready);
     let comes = |was_node: &str| Enrol { facts: Facts { was_node: was_node.into(), ..facts(2) }, ..enrol(2, None) };
-    // It was off until its certificate had run out.
+    // The machine was powered off until its certificate expired.
     world.done(comes(node.as_str()));
     assert!(world.node(&node).locked.is_none());
-    // It has joined a cluster of another fleet since, and nothing is left of what it did here.
+    // The machine has since joined a cluster of another fleet and lost its state from this one.
     assert_eq!(world.done(comes("of-another-fleet")).certificate, None);
     let reason = world.node(&node).locked.clone().expect("locked");
     assert!(reason.contains("of-another-fleet") && reason.contains("muster node remove"), "{reason}");
@@ -130,7 +130,7 @@ fn first_hello(node: &NodeId, instance: u64, stream: u64) -> RecordHello {
 }
 
 #[test]
-fn a_short_hello_has_the_effect_of_the_whole_one_also_when_it_locks_the_node() {
+fn short_hello_has_same_effect_as_full_hello() {
     let mut world = World::new();
     let node = world.worker(2);
     world.done(first_hello(&node, 1, 5));
@@ -147,7 +147,7 @@ fn a_short_hello_has_the_effect_of_the_whole_one_also_when_it_locks_the_node() {
 }
 
 #[test]
-fn a_hello_that_says_anything_new_has_no_short_form_and_one_that_was_overtaken_is_refused() {
+fn short_hello_requires_unchanged_and_current_data() {
     let mut world = World::new();
     let node = world.worker(2);
     world.done(first_hello(&node, 1, 1));
@@ -174,7 +174,7 @@ fn a_hello_that_says_anything_new_has_no_short_form_and_one_that_was_overtaken_i
 }
 
 #[test]
-fn only_the_very_certificate_of_a_node_that_is_there_counts_as_issued() {
+fn has_issued_matches_only_exact_chain_of_existing_node() {
     let mut world = World::new();
     let node = world.worker(2);
     world.state.nodes.get_mut(&node).unwrap().identity.certificate = None;

@@ -1,4 +1,4 @@
-//! A state that grows too large: tried where a snapshot may have little.
+//! Tests of the state size quota, using a small snapshot size limit.
 
 use muster_state::{
     Bytes, CommandEnvelope, Refusal, Reply, Stamp, State, TypedCommand,
@@ -8,10 +8,10 @@ use muster_state::{
 
 use crate::world::{self, World, enrol};
 
-/// Bytes that a snapshot may have here.
+/// Snapshot size limit in bytes for these tests.
 const ROOM: u64 = 128 * 1024;
 
-/// Two replicas; one is started from a snapshot before each command.
+/// Two replicas, one of which is restored from a snapshot before each command.
 struct Replicas {
     one: State,
     other: State,
@@ -39,7 +39,7 @@ impl Replicas {
         self.one.to_snapshot().unwrap().len() as u64
     }
 
-    /// Does this until it is refused; gives how often it was done, and why it is no more.
+    /// Applies commands until one is rejected. Returns the number of successes and the refusal.
     fn until_refused<V: TypedCommand>(&mut self, command: impl Fn(u8) -> V) -> (u8, Refusal) {
         for number in 0..=u8::MAX {
             if let Err(refusal) = self.apply(command(number)) {
@@ -51,7 +51,7 @@ impl Replicas {
 }
 
 #[test]
-fn a_state_that_is_too_large_takes_nothing_more_in_and_everything_out() {
+fn full_state_rejects_additions_but_allows_deletions() {
     let mut fleet = Replicas::new();
     let (_, refused) = fleet.until_refused(|machine| enrol(machine, None));
     assert_eq!(refused.word(), "NoRoom", "{refused}");
@@ -76,7 +76,7 @@ fn a_state_that_is_too_large_takes_nothing_more_in_and_everything_out() {
 }
 
 #[test]
-fn claims_are_cut_to_their_bounds() {
+fn oversized_facts_are_truncated() {
     let mut world = World::new();
     let mut huge = enrol(1, None);
     huge.facts.hostname = "h".repeat(100_000);
@@ -90,7 +90,7 @@ fn claims_are_cut_to_their_bounds() {
 }
 
 #[test]
-fn a_long_reason_is_in_one_event_and_the_next_says_what_to_do() {
+fn long_reason_does_not_displace_advice_in_events() {
     let events = |locks| {
         let mut world = World::new();
         let (node, reason) = (world.done(enrol(1, None)).node, "too long ".repeat(limits::TEXT_MAX));

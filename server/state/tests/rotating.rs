@@ -1,4 +1,4 @@
-//! Keys and certificates that take the place of others: no secret is lost on the way, and no change
+//! Tests of key and certificate rotation: no secret is lost and no concurrent change is
 //! overwritten.
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 use crate::golden::samples::rotating::rotate;
 use crate::world::{self, DAY_MS, World};
 
-/// A fleet with a cluster and some machines, whose second data key has just begun.
+/// Returns a fleet with clusters and machines that has just started its second data key epoch.
 fn mk_world() -> World {
     let mut world = World::busy();
     world.done(world::brought("c7"));
@@ -38,7 +38,7 @@ fn all_resealed(state: &State, epoch: u32) -> Vec<Resealed> {
 }
 
 #[test]
-fn an_epoch_ends_when_nothing_is_sealed_with_it_any_more() {
+fn epoch_ends_only_after_all_secrets_are_resealed() {
     let mut world = mk_world();
     let refused = world.apply(EndEpoch { epoch: 1 }).unwrap_err();
     assert!(refused.to_string().contains("secrets are still sealed with data key 1"), "{refused}");
@@ -53,7 +53,7 @@ fn an_epoch_ends_when_nothing_is_sealed_with_it_any_more() {
 }
 
 #[test]
-fn what_changed_since_it_was_opened_stays_as_it_is() {
+fn reseal_skips_concurrently_changed_secret() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 2);
     let newer = SealedSecret { revision: 2, ..world::secret(77) };
@@ -61,9 +61,9 @@ fn what_changed_since_it_was_opened_stays_as_it_is() {
     let count = secrets.len();
     assert_eq!(world.done(ResealSecrets { secrets: secrets.clone() }) as usize, count - 1);
     assert_eq!(world.state.clusters[&"c1".into()].certificate_key, newer);
-    // The same command once more, as after a lost answer, finds nothing of what it saw.
+    // Repeating the command, as after a lost reply, matches no secret.
     assert_eq!(world.done(ResealSecrets { secrets }), 0);
-    // The same revision, another ciphertext.
+    // A changed ciphertext is detected even if the revision is the same.
     let same_revision = SealedSecret { revision: 2, ..world::secret(78) };
     let late = all_resealed(&world.state, 2);
     world.done(ReplaceCertificateKey { cluster: "c1".into(), certificate_key: same_revision.clone() });
@@ -72,7 +72,7 @@ fn what_changed_since_it_was_opened_stays_as_it_is() {
 }
 
 #[test]
-fn a_secret_that_is_gone_does_not_come_back() {
+fn reseal_does_not_recreate_deleted_secret() {
     let mut world = mk_world();
     let gone = SecretName::BootstrapToken("c1".into(), "nobody".into());
     let secrets = vec![resealed(&gone, &world::secret(1), 2)];
@@ -80,7 +80,7 @@ fn a_secret_that_is_gone_does_not_come_back() {
 }
 
 #[test]
-fn only_the_present_data_key_seals_anew_and_in_small_commands() {
+fn reseal_requires_current_epoch_and_bounded_batch() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 3);
     assert_eq!(world.apply(ResealSecrets { secrets }).unwrap_err().word(), "Epoch");
@@ -92,7 +92,7 @@ fn only_the_present_data_key_seals_anew_and_in_small_commands() {
 }
 
 #[test]
-fn nothing_is_taken_that_was_sealed_with_a_key_that_has_ended() {
+fn secret_sealed_with_ended_epoch_is_rejected() {
     let mut world = mk_world();
     let secrets = all_resealed(&world.state, 2);
     world.done(ResealSecrets { secrets });
@@ -113,7 +113,7 @@ fn nothing_is_taken_that_was_sealed_with_a_key_that_has_ended() {
 }
 
 #[test]
-fn a_server_replaces_all_its_own_copies_of_the_data_keys_or_none() {
+fn data_key_copies_are_replaced_atomically() {
     let mut world = mk_world();
     let copies = |epochs: &[u32]| epochs.iter().map(|epoch| (*epoch, Bytes(vec![2, 5]))).collect::<BTreeMap<_, _>>();
     let replace = |server, epochs: &[u32]| ReplaceDataKeyCopies { server, keys: copies(epochs) };
@@ -126,7 +126,7 @@ fn a_server_replaces_all_its_own_copies_of_the_data_keys_or_none() {
 }
 
 #[test]
-fn former_authorities_count_until_the_end_and_a_machine_that_did_not_follow_gets_another_certificate() {
+fn finishing_ca_rotation_drops_certificates_of_old_ca() {
     let mut world = World::new();
     let (ahead, behind) = (world.worker(1), world.worker(2));
     let issue = |world: &mut World, node: &NodeId, issuer: u8| {

@@ -1,4 +1,4 @@
-//! Muster's own servers: who is let in, who gets data keys, who is gone for good.
+//! Tests of Muster's own servers: approval, distribution of data keys, and removal.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ fn approve(server: u8) -> ApproveServer {
 }
 
 #[test]
-fn the_founder_registers_itself_as_a_voter_and_nobody_else_does() {
+fn only_founder_registers_itself_as_voter() {
     let mut world = World::new();
     assert_eq!(world.apply(record_server(2)), Err(Refusal::not_found("server", 2)));
     world.done(record_server(1));
@@ -45,7 +45,7 @@ fn the_founder_registers_itself_as_a_voter_and_nobody_else_does() {
 }
 
 #[test]
-fn a_token_lets_one_server_ask_and_the_same_key_gets_the_same_answer() {
+fn server_token_is_single_use_and_request_is_idempotent() {
     let mut world = founded();
     world.done(server_token("s2"));
     let first = world.done(request_server(2, Some("s2")));
@@ -62,7 +62,7 @@ fn a_token_lets_one_server_ask_and_the_same_key_gets_the_same_answer() {
 }
 
 #[test]
-fn a_server_that_asks_again_may_have_moved_but_not_changed_its_sealing_key() {
+fn pending_server_can_change_address_but_not_sealing_key() {
     let mut world = founded();
     world.applicant(2);
     world.done(RequestServer { address: "10.9.9.9:9446".into(), ..request_server(2, None) });
@@ -75,7 +75,7 @@ fn a_server_that_asks_again_may_have_moved_but_not_changed_its_sealing_key() {
 }
 
 #[test]
-fn an_approval_names_the_fingerprint_that_was_compared() {
+fn server_approval_requires_matching_fingerprint() {
     let mut world = founded();
     world.applicant(2);
     let wrong = ApproveServer { server: 2, fingerprint: digest(103) };
@@ -99,7 +99,7 @@ fn an_approval_names_the_fingerprint_that_was_compared() {
 }
 
 #[test]
-fn only_a_server_that_is_to_vote_is_given_data_keys_and_all_of_them() {
+fn only_voters_get_data_keys_and_always_all_epochs() {
     let mut world = founded();
     world.learner(2);
     let keys = hand_over(&world.state, 2);
@@ -119,7 +119,7 @@ fn only_a_server_that_is_to_vote_is_given_data_keys_and_all_of_them() {
 }
 
 #[test]
-fn a_removed_server_is_gone_for_good_and_its_number_is_never_used_again() {
+fn server_removal_is_permanent_and_id_is_not_reused() {
     let mut world = founded();
     world.voter(2);
     world.done(remove(2));
@@ -141,7 +141,7 @@ fn a_removed_server_is_gone_for_good_and_its_number_is_never_used_again() {
 }
 
 #[test]
-fn the_last_voter_that_can_open_secrets_is_not_removed_not_even_by_force() {
+fn last_voter_with_data_keys_cannot_be_removed() {
     let mut world = founded();
     world.learner(2);
     let refused = world.apply(RemoveServer { force: true, ..remove(1) }).unwrap_err();
@@ -156,7 +156,7 @@ fn the_last_voter_that_can_open_secrets_is_not_removed_not_even_by_force() {
 }
 
 #[test]
-fn after_a_removal_a_new_epoch_is_due_for_exactly_the_voters_that_are_left() {
+fn voter_removal_requires_new_epoch_for_remaining_voters() {
     let mut world = founded();
     world.voter(2);
     world.voter(3);
@@ -181,7 +181,7 @@ fn after_a_removal_a_new_epoch_is_due_for_exactly_the_voters_that_are_left() {
 }
 
 #[test]
-fn a_voter_that_has_no_keys_yet_gets_those_of_epochs_that_started_meanwhile_too() {
+fn data_key_handover_must_include_newly_started_epochs() {
     let mut world = founded();
     world.voter(2);
     world.learner(3);
@@ -198,7 +198,7 @@ fn a_voter_that_has_no_keys_yet_gets_those_of_epochs_that_started_meanwhile_too(
 }
 
 #[test]
-fn a_data_directory_that_was_put_back_is_refused() {
+fn rolled_back_data_directory_is_rejected() {
     let mut world = founded();
     world.done(RecordServer { generation: 5, ..record_server(1) });
     let back = world.apply(RecordServer { generation: 4, ..record_server(1) });
@@ -208,7 +208,7 @@ fn a_data_directory_that_was_put_back_is_refused() {
 }
 
 #[test]
-fn a_server_can_not_record_other_keys_than_were_approved() {
+fn server_cannot_record_unapproved_keys() {
     let mut world = founded();
     world.learner(2);
     let other_key = RecordServer { key: digest(7), ..record_server(2) };
@@ -223,7 +223,7 @@ fn a_server_can_not_record_other_keys_than_were_approved() {
 }
 
 #[test]
-fn what_others_are_told_of_a_server_is_checked() {
+fn server_addresses_urls_and_keys_are_validated() {
     let mut world = founded();
     world.done(server_token("s2"));
     let good = || request_server(2, Some("s2"));
@@ -253,7 +253,7 @@ fn what_others_are_told_of_a_server_is_checked() {
 }
 
 #[test]
-fn tokens_pending_servers_and_voters_have_bounds() {
+fn server_tokens_pending_servers_and_voters_are_limited() {
     let mut world = founded();
     for server in 2..2 + u8::try_from(limits::PENDING_SERVERS_MAX).unwrap() {
         world.applicant(server);
@@ -274,7 +274,7 @@ fn tokens_pending_servers_and_voters_have_bounds() {
 }
 
 #[test]
-fn the_oldest_gravestones_are_forgotten_and_their_numbers_stay_used() {
+fn oldest_server_tombstones_are_pruned_without_id_reuse() {
     let mut state = founded().state;
     let mut now_ms = world::START_MS;
     let rounds = u64::try_from(limits::REMOVED_SERVERS_KEPT).unwrap() + 3;
@@ -297,7 +297,7 @@ fn the_oldest_gravestones_are_forgotten_and_their_numbers_stay_used() {
 }
 
 #[test]
-fn a_server_token_can_be_revoked_and_its_misuse_is_told() {
+fn server_token_is_revocable_and_misuse_emits_event() {
     let mut world = founded();
     world.applicant(2);
     let misuse = RecordTokenMisuse {
@@ -323,7 +323,7 @@ fn a_server_token_can_be_revoked_and_its_misuse_is_told() {
 }
 
 #[test]
-fn a_server_that_is_never_approved_is_forgotten_in_the_end() {
+fn unapproved_server_expires_after_ttl() {
     let mut world = founded();
     world.applicant(2);
     world.now_ms += limits::PENDING_TTL_MS - 1;
@@ -336,7 +336,7 @@ fn a_server_that_is_never_approved_is_forgotten_in_the_end() {
 }
 
 #[test]
-fn a_state_with_servers_comes_back_as_it_was() {
+fn server_records_survive_snapshot_round_trip() {
     let mut world = founded();
     world.voter(2);
     world.applicant(3);
@@ -345,7 +345,7 @@ fn a_state_with_servers_comes_back_as_it_was() {
 }
 
 #[test]
-fn a_servers_next_start_forgets_the_streams_of_the_last_and_its_removal_all() {
+fn server_restart_or_removal_detaches_its_agents() {
     let mut world = founded();
     let (first, second) = (world.worker(1), world.worker(2));
     let at = |server, start, stream| Attachment { server, start, stream };
@@ -353,7 +353,7 @@ fn a_servers_next_start_forgets_the_streams_of_the_last_and_its_removal_all() {
         world.done(RecordHello { stream: Some(stream), ..world::hello(node, world::facts(machine)) });
     };
     attach(&mut world, &first, 1, at(1, 1, 7));
-    // It came to the next start before that told of itself.
+    // This agent connects to the restarted server before the restart is recorded.
     attach(&mut world, &second, 2, at(1, 2, 1));
     world.done(RecordServer { generation: 2, ..record_server(1) });
     assert_eq!((world.node(&first).attached, world.node(&second).attached), (None, Some(at(1, 2, 1))));

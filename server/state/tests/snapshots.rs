@@ -1,4 +1,4 @@
-//! Snapshots of etcd: when they are due, whose count, and which stay.
+//! Tests of etcd snapshots: scheduling, validation and retention.
 
 use muster_state::{
     ClusterId, JobId, NodeId, Refusal,
@@ -19,14 +19,14 @@ pub(crate) fn begin(number: u64) -> BeginSnapshot {
     BeginSnapshot { cluster: "c1".into(), node: "01node".into(), key }
 }
 
-/// One of 100 bytes.
+/// Returns the command that records a 100-byte etcd snapshot.
 pub(crate) fn record(number: u64, ceiling_bytes: u64) -> RecordSnapshot {
     let content =
         SnapshotContent { bytes: 100, sha256: digest(5), revision: 77, rehearsed: true, stale_pki: Vec::new() };
     RecordSnapshot { node: "01node".into(), id: id(number), content, server: 1, ceiling_bytes }
 }
 
-/// Two voters, and a cluster whose control planes are attached.
+/// Returns a fleet with 2 voters and a cluster whose control planes are connected.
 fn formed() -> World {
     let mut world = World::busy();
     world.settle();
@@ -57,7 +57,7 @@ fn take(world: &mut World, number: u64, ceiling_bytes: u64) {
 }
 
 #[test]
-fn a_snapshot_is_due_each_hour_and_after_a_failure_another_control_plane_is_asked() {
+fn snapshot_is_hourly_and_retried_on_another_control_plane() {
     let mut world = formed();
     assert_eq!([5, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     let events = world.state.last_event;
@@ -77,7 +77,7 @@ fn a_snapshot_is_due_each_hour_and_after_a_failure_another_control_plane_is_aske
 }
 
 #[test]
-fn control_planes_take_turns_with_snapshots() {
+fn snapshots_rotate_among_control_planes() {
     let mut world = formed();
     let takers = [1, 2, 3, 4].map(|number| {
         let node = world.state.snapshot_taker(cluster(&world)).unwrap().id.clone();
@@ -89,7 +89,7 @@ fn control_planes_take_turns_with_snapshots() {
 }
 
 #[test]
-fn a_snapshot_counts_only_from_the_node_that_was_asked_and_once() {
+fn snapshot_is_recorded_once_and_only_from_requested_node() {
     let mut world = formed();
     assert!(world.apply(BeginSnapshot { node: "04node".into(), ..begin(1) }).is_err(), "a worker");
     world.done(begin(1));
@@ -101,7 +101,7 @@ fn a_snapshot_counts_only_from_the_node_that_was_asked_and_once() {
 }
 
 #[test]
-fn snapshots_stay_by_the_hour_for_a_day_and_by_the_day_for_a_week() {
+fn retention_keeps_hourly_for_day_and_daily_for_week() {
     let mut world = formed();
     world.now_ms = world.now_ms.next_multiple_of(DAY_MS) + HOUR_MS / 2;
     for number in 1..=240 {
@@ -115,7 +115,7 @@ fn snapshots_stay_by_the_hour_for_a_day_and_by_the_day_for_a_week() {
 }
 
 #[test]
-fn the_ceiling_takes_the_oldest_snapshots_and_never_the_last_one_with_two_copies() {
+fn size_limit_evicts_oldest_but_keeps_last_replicated_snapshot() {
     let mut world = formed();
     take(&mut world, 1, 400);
     world.done(RecordSnapshotCopies { server: 2, copies: [(id(1), true)].into() });
@@ -128,7 +128,7 @@ fn the_ceiling_takes_the_oldest_snapshots_and_never_the_last_one_with_two_copies
 }
 
 #[test]
-fn only_a_control_plane_that_has_not_begun_to_join_is_adopted_after_a_snapshot_was_restored() {
+fn only_control_plane_that_has_not_started_joining_is_adopted() {
     let mut world = formed();
     let (new, worker) = (world.control_plane(7, "cp4"), world.worker(8));
     for node in [&new, &worker] {
@@ -144,7 +144,7 @@ fn only_a_control_plane_that_has_not_begun_to_join_is_adopted_after_a_snapshot_w
 }
 
 #[test]
-fn a_rehearsed_control_plane_takes_no_snapshot_beside_a_real_one() {
+fn real_control_plane_takes_snapshots_instead_of_simulated_ones() {
     let mut world = formed();
     for node in world.state.nodes.values_mut() {
         node.rehearsed = node.id.as_str() != "03node";

@@ -1,4 +1,5 @@
-//! Approvals, names, identities: what an operator saw is what counts, and a copied key is noticed.
+//! Tests of approvals, node names and identities: an approval applies only to what the approver
+//! saw, and copied keys are detected.
 
 use muster_state::{
     Bytes, NodeId, Phase, Reason, Refusal,
@@ -18,7 +19,7 @@ fn approval(world: &World, node: &NodeId) -> ApproveNode {
 }
 
 #[test]
-fn a_machine_that_waits_is_named_by_the_cluster_file_as_it_reads_now() {
+fn pending_machine_name_follows_current_spec() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-7".into();
@@ -36,7 +37,7 @@ fn a_machine_that_waits_is_named_by_the_cluster_file_as_it_reads_now() {
 }
 
 #[test]
-fn an_approval_without_a_name_goes_by_the_cluster_file_as_it_reads_now() {
+fn approval_without_name_uses_current_spec() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-7".into();
@@ -54,7 +55,7 @@ fn an_approval_without_a_name_goes_by_the_cluster_file_as_it_reads_now() {
 }
 
 #[test]
-fn a_machine_that_came_before_its_cluster_is_sent_there_once_the_file_names_it() {
+fn pending_machine_matches_cluster_created_later() {
     let mut world = World::new();
     let mut machine = enrol(1, None);
     machine.facts.serial = "rack-9".into();
@@ -67,7 +68,7 @@ fn a_machine_that_came_before_its_cluster_is_sent_there_once_the_file_names_it()
 }
 
 #[test]
-fn an_approval_of_another_key_or_of_other_claims_is_refused() {
+fn approval_with_stale_key_or_facts_is_rejected() {
     let mut world = World::new();
     let node = world.pending(1);
     let seen = approval(&world, &node);
@@ -89,7 +90,7 @@ fn an_approval_of_another_key_or_of_other_claims_is_refused() {
 }
 
 #[test]
-fn a_locked_or_denied_machine_is_not_approved() {
+fn locked_or_denied_machine_cannot_be_approved() {
     let mut world = World::new();
     let node = world.pending(1);
     let seen = approval(&world, &node);
@@ -101,7 +102,7 @@ fn a_locked_or_denied_machine_is_not_approved() {
 }
 
 #[test]
-fn a_name_belongs_to_one_node_and_to_the_pool_that_lists_it() {
+fn node_name_is_unique_and_tied_to_its_pool() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     let node = world.pending(2);
@@ -115,7 +116,7 @@ fn a_name_belongs_to_one_node_and_to_the_pool_that_lists_it() {
 }
 
 #[test]
-fn names_that_kubernetes_would_refuse_are_never_read() {
+fn invalid_kubernetes_names_are_rejected() {
     for bad in ["W1", "w_1", "-w", "w-", "", "a..b", &"a".repeat(254)] {
         let json = serde_json::to_string(bad).unwrap();
         assert!(serde_json::from_str::<muster_state::NodeName>(&json).is_err(), "{bad}");
@@ -134,7 +135,7 @@ fn names_that_kubernetes_would_refuse_are_never_read() {
 }
 
 #[test]
-fn same_hardware_under_new_keys_takes_a_place_only_by_an_operators_word() {
+fn same_hardware_with_new_keys_requires_explicit_replace() {
     let mut world = World::new();
     let old = world.worker(1);
     let mut again = enrol(2, None);
@@ -148,7 +149,7 @@ fn same_hardware_under_new_keys_takes_a_place_only_by_an_operators_word() {
 }
 
 #[test]
-fn a_machine_with_new_keys_keeps_its_place_unless_somebody_says_otherwise() {
+fn replacement_keeps_placement_unless_spec_changed() {
     let mut world = World::new();
     let old = world.worker(1);
     let place = world.node(&old).placement().cloned().expect("a place");
@@ -156,7 +157,7 @@ fn a_machine_with_new_keys_keeps_its_place_unless_somebody_says_otherwise() {
     world.done(ApproveNode { replace: true, ..world.approval(&node) });
     assert_eq!(world.node(&node).placement(), Some(&Placement { assurance: Assurance::Approved, ..place }));
 
-    // The cluster file has another name for that hardware by now: that is the newer word.
+    // The spec now assigns another name to this hardware, which takes precedence.
     let mut spec = world::spec("c1");
     spec.pools[2].nodes = vec![NamedNode { selector: by_serial(1), ..NamedNode::new(name("w9")) }];
     world.done(UpdateCluster::new("c1".into(), 1, spec));
@@ -167,7 +168,7 @@ fn a_machine_with_new_keys_keeps_its_place_unless_somebody_says_otherwise() {
 }
 
 #[test]
-fn machines_that_a_maker_gave_one_serial_live_side_by_side_on_an_operators_word() {
+fn machines_with_duplicate_serial_can_be_approved_side_by_side() {
     let mut world = World::new();
     let one = world.worker(1);
     let other = world.done(Enrol { facts: facts(1), ..enrol(2, None) }).node;
@@ -184,7 +185,7 @@ fn by_serial(machine: u8) -> Selector {
 }
 
 #[test]
-fn a_control_plane_that_may_hold_an_etcd_member_is_not_replaced() {
+fn control_plane_with_possible_etcd_member_is_not_replaced() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();
@@ -213,7 +214,7 @@ pub(crate) fn renewal(node: &NodeId, key: u8, generation: u64, new_key: u8) -> R
 }
 
 #[test]
-fn a_renewal_takes_effect_when_the_new_key_is_first_used() {
+fn identity_renewal_takes_effect_on_first_use() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(world.confirmation(&node, digest(1)));
@@ -227,7 +228,7 @@ fn a_renewal_takes_effect_when_the_new_key_is_first_used() {
 }
 
 #[test]
-fn two_keys_that_ask_to_succeed_one_generation_lock_the_node() {
+fn competing_renewals_of_one_generation_lock_node() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.settle();
@@ -247,7 +248,7 @@ fn two_keys_that_ask_to_succeed_one_generation_lock_the_node() {
 }
 
 #[test]
-fn an_earlier_key_that_is_used_again_locks_the_node_and_ends_its_token() {
+fn retired_key_use_locks_node_and_revokes_token() {
     let mut world = World::new();
     world.control_plane(1, "cp1");
     world.settle();
@@ -262,7 +263,7 @@ fn an_earlier_key_that_is_used_again_locks_the_node_and_ends_its_token() {
 }
 
 #[test]
-fn a_hello_with_a_key_confirms_it_first_and_records_nothing_for_a_copy() {
+fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
     let mut world = World::new();
     let node = world.worker(2);
     world.done(renewal(&node, 2, 1, 101));
@@ -279,7 +280,7 @@ fn a_hello_with_a_key_confirms_it_first_and_records_nothing_for_a_copy() {
 }
 
 #[test]
-fn no_key_belongs_to_two_nodes() {
+fn identity_key_cannot_belong_to_two_nodes() {
     let mut world = World::new();
     let (one, two) = (world.worker(1), world.worker(2));
     assert_eq!(world.apply(renewal(&one, 1, 1, 2)).unwrap_err().word(), "Invalid");
@@ -289,7 +290,7 @@ fn no_key_belongs_to_two_nodes() {
 }
 
 #[test]
-fn the_first_reason_of_a_lock_stays() {
+fn second_lock_keeps_first_reason() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: "the key was copied".into() });
@@ -298,7 +299,7 @@ fn the_first_reason_of_a_lock_stays() {
 }
 
 #[test]
-fn secrets_are_released_to_the_current_key_of_an_open_step_only() {
+fn secret_release_requires_current_key_and_open_step() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.advance_to(&node, JobKind::Init);
@@ -321,7 +322,7 @@ fn secrets_are_released_to_the_current_key_of_an_open_step_only() {
 }
 
 #[test]
-fn a_machine_that_was_not_let_in_is_told_nothing() {
+fn unapproved_machine_gets_no_certificate_instructions_or_secrets() {
     let mut world = World::new();
     let node = world.pending(1);
     let key = digest(1);
@@ -347,7 +348,7 @@ fn a_machine_that_was_not_let_in_is_told_nothing() {
 }
 
 #[test]
-fn a_forgotten_queue_entry_goes_by_itself_but_a_locked_one_stays() {
+fn pending_machine_expires_unless_locked() {
     let mut world = World::new();
     let (gone, kept) = (world.pending(1), world.pending(2));
     world.done(LockNode { node: kept.clone(), reason: "looked at".into() });
@@ -358,7 +359,7 @@ fn a_forgotten_queue_entry_goes_by_itself_but_a_locked_one_stays() {
 }
 
 #[test]
-fn a_rebooted_machine_is_noted_and_a_changed_report_is_judged_again() {
+fn reboot_emits_event_and_changed_preflight_is_reevaluated() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
     world.advance_to(&node, JobKind::Init);
@@ -373,14 +374,14 @@ fn a_rebooted_machine_is_noted_and_a_changed_report_is_judged_again() {
 }
 
 #[test]
-fn a_machine_that_was_held_back_is_judged_again_when_its_clusters_file_changes() {
+fn failed_preflight_is_reevaluated_after_spec_change() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(world.confirmation(&node, digest(1)));
     world.done(hello(&node, facts(1)));
     let revision = world.node(&node).preflight_revision;
     world.done(JudgePreflight { node: node.clone(), revision, problem: "its kubelet is newer".into() });
-    // The same report once more says nothing new.
+    // An identical report does not trigger a new evaluation.
     world.done(hello(&node, facts(1)));
     assert_eq!(world.node(&node).preflight_judged, revision);
     let mut spec = world::spec("c1");

@@ -1,5 +1,5 @@
-//! The rules of the replicated state, from outside: what is refused, what always holds, what is
-//! stored.
+//! Integration tests of the replicated state machine: rejected commands, invariants and stored
+//! formats.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 

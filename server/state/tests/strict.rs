@@ -1,5 +1,5 @@
-//! The strict mode: nobody gets a certificate while the token of the request may be in other hands
-//! as well.
+//! Tests of strict CSR approval: no certificate is issued while another party could also use the
+//! request's token.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,7 @@ use crate::{
     world::{HOUR_MS, World, name, secret},
 };
 
-/// A strict cluster with worker `id` in the middle of its join, and the token it joins with.
+/// Returns a strict cluster with a joining worker, the worker's ID and its bootstrap token.
 fn mk_joining() -> (World, NodeId, TokenId) {
     let mut world = World::approving(CsrApproval::Strict);
     let first = world.control_plane(1, "cp1");
@@ -31,7 +31,7 @@ fn mk_joining() -> (World, NodeId, TokenId) {
     (world, id, token)
 }
 
-/// The same, and its kubelet starts; with what that asks for.
+/// Like `mk_joining`, but the kubelet is starting. Also returns its CSR.
 fn mk_asking() -> (World, NodeId, TokenId, CsrClaim) {
     let (mut world, id, token) = mk_joining();
     says(&mut world, &id, "join", "kubelet-start");
@@ -54,7 +54,7 @@ fn fails(world: &mut World, id: &NodeId) {
     report(world, id, "join", outcome);
 }
 
-/// The link deletes what has ended.
+/// Simulates the link deleting the Secrets of revoked tokens.
 fn delete(world: &mut World) {
     let ending = |state: &BootstrapTokenState| *state == BootstrapTokenState::Ending;
     let tokens = world.state.bootstrap_tokens.values().filter(|token| ending(&token.state));
@@ -74,7 +74,8 @@ fn look(world: &World, uid: &str, claim: &CsrClaim) -> NextAction {
     world.state.next_csr_action(&"c1".into(), uid, claim, world.now_ms)
 }
 
-/// Held, its token ended and deleted: in a moment it will be approved.
+/// Returns a held CSR whose token is revoked and deleted. Only the wait for API server caches
+/// remains.
 fn mk_almost() -> (World, NodeId, TokenId, CsrClaim) {
     let (mut world, id, token, claim) = mk_asking();
     assert!(is_held(&ask(&mut world, "u1", &claim)));
@@ -85,7 +86,7 @@ fn mk_almost() -> (World, NodeId, TokenId, CsrClaim) {
 }
 
 #[test]
-fn the_only_request_is_approved_when_nobody_can_make_another_one() {
+fn sole_csr_is_approved_once_token_is_unusable() {
     let (mut world, id, token, claim) = mk_asking();
     assert_eq!(look(&world, "u1", &claim), NextAction::Decide);
     assert!(is_held(&ask(&mut world, "u1", &claim)));
@@ -113,7 +114,7 @@ fn the_only_request_is_approved_when_nobody_can_make_another_one() {
 }
 
 #[test]
-fn what_is_asked_about_a_held_request_again_changes_and_tells_nothing() {
+fn repeated_decision_on_held_csr_changes_nothing() {
     let (mut world, _, _, claim) = mk_asking();
     ask(&mut world, "u1", &claim);
     let before = world.state.clone();
@@ -123,7 +124,7 @@ fn what_is_asked_about_a_held_request_again_changes_and_tells_nothing() {
 }
 
 #[test]
-fn a_second_request_denies_both_and_ends_the_token_whoever_was_first_and_whenever_it_comes() {
+fn second_csr_denies_both_and_revokes_token() {
     for wait_ms in [0, CSR_GRACE_PERIOD_MS, CSR_GRACE_PERIOD_MS + 9_000] {
         let (mut world, id, token, claim) = mk_asking();
         assert!(is_held(&ask(&mut world, "first", &claim)));
@@ -147,7 +148,7 @@ fn a_second_request_denies_both_and_ends_the_token_whoever_was_first_and_wheneve
 }
 
 #[test]
-fn a_request_that_comes_before_its_machines_kubelet_has_started_leaves_the_token_for_that() {
+fn csr_before_kubelet_start_is_held_and_keeps_token() {
     let (mut world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     says(&mut world, &id, "join", "preflight");
@@ -161,7 +162,7 @@ fn a_request_that_comes_before_its_machines_kubelet_has_started_leaves_the_token
 }
 
 #[test]
-fn the_kubelet_of_a_control_plane_asks_when_its_etcd_joins() {
+fn control_plane_csr_is_expected_at_etcd_join() {
     let (mut world, _, _) = mk_joining();
     let id = world.control_plane(3, "cp2");
     world.advance_to(&id, JobKind::JoinEtcd);
@@ -182,7 +183,7 @@ fn the_kubelet_of_a_control_plane_asks_when_its_etcd_joins() {
 }
 
 #[test]
-fn what_is_wrong_is_denied_at_once_and_the_machines_own_is_then_the_second_one() {
+fn invalid_csr_is_denied_immediately_and_spoils_token() {
     let (world, id, _, claim) = mk_asking();
     for (what, attack) in attacks(&claim) {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
@@ -194,7 +195,7 @@ fn what_is_wrong_is_denied_at_once_and_the_machines_own_is_then_the_second_one()
 }
 
 #[test]
-fn what_becomes_of_the_node_or_its_token_meanwhile_denies_what_is_held() {
+fn held_csr_is_denied_after_node_or_token_changes() {
     let denied = |what: &str, change: &dyn Fn(&mut World, &NodeId, &TokenId)| {
         for almost in [false, true] {
             let (mut world, id, token, claim) = if almost { mk_almost() } else { mk_asking() };
@@ -221,7 +222,7 @@ fn what_becomes_of_the_node_or_its_token_meanwhile_denies_what_is_held() {
 }
 
 #[test]
-fn a_token_that_runs_out_while_its_request_is_held_is_not_known_to_be_gone() {
+fn held_csr_is_denied_if_token_expires() {
     let (mut world, _, token, claim) = mk_asking();
     ask(&mut world, "u1", &claim);
     world.now_ms += CSR_GRACE_PERIOD_MS;
@@ -234,7 +235,7 @@ fn a_token_that_runs_out_while_its_request_is_held_is_not_known_to_be_gone() {
 }
 
 #[test]
-fn a_join_that_fails_after_its_request_was_approved_raises_an_alarm() {
+fn join_failure_after_csr_approval_emits_warning() {
     let (mut world, id, _, claim) = mk_almost();
     world.now_ms += TOKEN_FORGOTTEN_MS;
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -253,7 +254,7 @@ fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
 }
 
 #[test]
-fn a_cluster_becomes_strict_and_is_no_more_while_it_runs_but_who_approves_stays() {
+fn strict_mode_can_be_toggled_but_approver_is_fixed() {
     let (mut world, _, _, claim) = mk_asking();
     assert!(is_held(&ask(&mut world, "u1", &claim)));
     assert_eq!(world.apply(with(&world, CsrApproval::Auto)).unwrap_err().word(), "Invalid");
@@ -265,7 +266,7 @@ fn a_cluster_becomes_strict_and_is_no_more_while_it_runs_but_who_approves_stays(
 }
 
 #[test]
-fn what_was_approved_before_a_cluster_became_strict_stays_so() {
+fn approval_survives_switch_to_strict_mode() {
     let (mut world, id, _, claim) = mk_asking();
     world.done(with(&world, CsrApproval::Muster));
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
@@ -274,7 +275,7 @@ fn what_was_approved_before_a_cluster_became_strict_stays_so() {
     assert_eq!(world.node(&id).requests.len(), 1);
 }
 
-/// A line for `w9` whose token is in the cluster, and what its kubelet asks for.
+/// Returns a world with an active join command for `w9`, and the CSR of its kubelet.
 fn mk_line() -> (World, CsrClaim) {
     let (mut world, _, _) = mk_joining();
     let purpose = Purpose::NamedJoinCommand(Role::Worker, name("w9"));
@@ -288,7 +289,7 @@ fn mk_line() -> (World, CsrClaim) {
 }
 
 #[test]
-fn the_request_of_a_line_for_a_name_is_held_as_well() {
+fn named_join_command_csr_is_held_too() {
     let (mut world, claim) = mk_line();
     let line: TokenId = "line".into();
     assert!(is_held(&ask(&mut world, "u1", &claim)));
@@ -307,7 +308,7 @@ fn the_request_of_a_line_for_a_name_is_held_as_well() {
 }
 
 #[test]
-fn two_requests_of_one_line_are_both_denied_and_it_is_told_once() {
+fn two_csrs_of_one_join_command_are_both_denied() {
     let (mut world, claim) = mk_line();
     assert!(is_held(&ask(&mut world, "u1", &claim)));
     world.now_ms += CSR_GRACE_PERIOD_MS;
@@ -327,11 +328,11 @@ fn two_requests_of_one_line_are_both_denied_and_it_is_told_once() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
-    /// Whatever happens in which order, who is approved is the only one who ever came with the
-    /// token, after nobody else can have.
+    /// In any order of events, a CSR is approved only if it is the only one ever submitted with the
+    /// token, and only after the token has become unusable.
     #[test]
     #[ignore = "e2e: slow"]
-    fn nobody_is_approved_while_another_may_hold_the_token(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
+    fn no_csr_is_approved_while_token_may_be_shared(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
         let (mut world, id, token) = mk_joining();
         let claim = honest(&node_name(&world, &id), &token);
         let mut wrong = claim.clone();

@@ -1,4 +1,5 @@
-//! Machines that show the marks of a node: the same one with new keys, or another one.
+//! Tests of machines that report an existing node's hardware identifiers: either the same machine
+//! with new keys, or a different one.
 
 use muster_state::{
     Likeness, NodeId, Refusal,
@@ -29,13 +30,13 @@ fn wait_for_probes(world: &mut World) {
     world.done(Sweep {});
 }
 
-/// A machine of its own, but for the serial number of the first.
+/// Returns the facts of a distinct machine that has the serial number of machine 1.
 fn same_serial(machine: u8) -> Facts {
     Facts { serial: facts(1).serial, ..facts(machine) }
 }
 
 #[test]
-fn silence_means_that_the_machine_has_come_back() {
+fn disconnected_node_implies_same_machine_returned() {
     let mut world = World::new();
     let node = world.worker(1);
     speak(&mut world, &node);
@@ -48,7 +49,7 @@ fn silence_means_that_the_machine_has_come_back() {
 }
 
 #[test]
-fn an_answer_means_two_machines_also_later_and_the_node_still_returns_as_itself() {
+fn probe_response_marks_duplicate_as_different_machine() {
     let mut world = World::new();
     let node = world.worker(1);
     speak(&mut world, &node);
@@ -65,7 +66,7 @@ fn an_answer_means_two_machines_also_later_and_the_node_still_returns_as_itself(
 }
 
 #[test]
-fn a_mark_that_two_nodes_show_identifies_neither() {
+fn hardware_id_shared_by_two_nodes_identifies_neither() {
     let mut world = World::new();
     let first = world.worker(1);
     let second = come(&mut world, 2, same_serial(2));
@@ -79,7 +80,7 @@ fn a_mark_that_two_nodes_show_identifies_neither() {
 }
 
 #[test]
-fn one_machine_does_not_replace_two_nodes_without_force() {
+fn replacing_two_nodes_requires_force() {
     let mut world = World::new();
     let _nodes = [world.worker(1), world.worker(2)];
     let both = come(&mut world, 3, Facts { macs: [facts(1).macs, facts(2).macs].concat(), ..Facts::default() });
@@ -88,7 +89,7 @@ fn one_machine_does_not_replace_two_nodes_without_force() {
 }
 
 #[test]
-fn a_claim_in_the_queue_keeps_no_machine_with_a_token_out_and_pushes_out_none_that_answers() {
+fn spoofed_pending_entry_neither_blocks_nor_evicts_real_machine() {
     let mut world = World::new();
     come(&mut world, 9, facts(1));
     world.worker(1);
@@ -100,7 +101,7 @@ fn a_claim_in_the_queue_keeps_no_machine_with_a_token_out_and_pushes_out_none_th
 }
 
 #[test]
-fn a_removal_keeps_no_other_machine_out_and_is_undone_only_for_the_key_that_was_removed() {
+fn removal_blocks_and_is_undone_only_for_removed_machine() {
     let mut world = World::busy();
     world.settle();
     world.done(RemoveNode { node: "04node".into(), reason: String::new(), force: false });
@@ -115,9 +116,9 @@ fn a_removal_keeps_no_other_machine_out_and_is_undone_only_for_the_key_that_was_
     assert!(world.node(&"04node".into()).has_joined());
 }
 
-/// Its agent has ended, and its kubelet has not.
+/// The node's agent has stopped, but its kubelet is still running.
 #[test]
-fn a_silent_worker_keeps_its_place_while_a_link_shows_that_its_node_is_ready() {
+fn disconnected_worker_is_not_replaced_while_node_is_ready() {
     let mut world = World::with_approval();
     world.control_plane(1, "cp1");
     let token = world.token("own", "workers", Some("w1"), 9);
@@ -146,7 +147,7 @@ fn a_silent_worker_keeps_its_place_while_a_link_shows_that_its_node_is_ready() {
 }
 
 #[test]
-fn who_waited_beside_a_machine_is_not_taken_for_it_before_its_agent_has_attached() {
+fn pending_duplicate_stays_distinct_after_original_is_approved() {
     let mut world = World::new();
     let (first, twin) = (world.pending(1), come(&mut world, 2, facts(1)));
     assert_eq!(world.pending(1), first, "it answers the probe");

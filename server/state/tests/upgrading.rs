@@ -1,5 +1,5 @@
-//! A fleet's servers come to know a newer version of the state, one after the other; it is put in
-//! force once all of them do.
+//! Tests of rolling server upgrades: a new state version is activated only after all servers
+//! support it.
 
 use muster_state::{
     Refusal, State,
@@ -9,12 +9,12 @@ use muster_state::{
 
 use crate::world::{World, record_server, request_server, server_token};
 
-/// What the next program knows.
+/// Returns the state version that the next release would support.
 fn next() -> Version {
     Version(newest().0 + 1)
 }
 
-/// Three voters of one program.
+/// Returns a fleet of 3 voters that run the same release.
 fn fleet() -> World {
     let mut world = World::new();
     world.done(record_server(1));
@@ -23,14 +23,14 @@ fn fleet() -> World {
     world
 }
 
-/// A server starts with the next program, or again with this one.
+/// Records a restart of `server` with a binary that supports state version `knows`.
 fn starts(world: &mut World, server: u8, knows: Version) {
     let generation = world.state.servers[&server.into()].generation + 1;
     world.done(RecordServer { knows, generation, ..record_server(server) });
 }
 
 #[test]
-fn a_new_version_is_put_in_force_once_all_servers_know_it_and_until_then_each_can_go_back() {
+fn version_activation_requires_all_servers_and_allows_earlier_rollback() {
     let mut world = fleet();
     assert_eq!((world.state.version, world.state.upgrade()), (newest(), Upgrade::None));
     assert_eq!(world.done(FinishUpgrade {}), newest(), "there is nothing to finish");
@@ -40,7 +40,7 @@ fn a_new_version_is_put_in_force_once_all_servers_know_it_and_until_then_each_ca
     assert_eq!(world.apply(FinishUpgrade {}), Err(Refusal::UpgradeWaits([3].into())));
     starts(&mut world, 3, next());
     assert_eq!(world.state.upgrade(), Upgrade::Ready(next()));
-    // The new one is bad.
+    // Roll back one server, as if the new release were faulty.
     starts(&mut world, 1, newest());
     assert_eq!(world.apply(FinishUpgrade {}), Err(Refusal::UpgradeWaits([1].into())));
     assert_eq!(world.state.version, newest());
@@ -51,7 +51,7 @@ fn a_new_version_is_put_in_force_once_all_servers_know_it_and_until_then_each_ca
 }
 
 #[test]
-fn a_server_that_was_removed_holds_nothing_up() {
+fn removed_server_does_not_block_version_activation() {
     let mut world = fleet();
     starts(&mut world, 1, next());
     starts(&mut world, 2, next());
@@ -60,7 +60,7 @@ fn a_server_that_was_removed_holds_nothing_up() {
 }
 
 #[test]
-fn once_it_is_in_force_an_earlier_program_neither_starts_nor_joins_nor_reads_the_state() {
+fn old_binary_is_rejected_after_version_activation() {
     let mut world = fleet();
     (1..=3).for_each(|server| starts(&mut world, server, next()));
     world.done(FinishUpgrade {});

@@ -1,4 +1,4 @@
-//! When it is checked that what was set is still so, and what follows from a check.
+//! Tests of drift correction: when checks are due, and the effects of their results.
 
 use muster_state::{
     JobId, NodeId, Reason,
@@ -21,7 +21,7 @@ fn cluster(world: &World) -> &Cluster {
     &world.state.clusters[&"c1".into()]
 }
 
-/// The agent of that node says that it runs this version.
+/// Makes the node's agent report that it runs `version`.
 fn runs(world: &mut World, id: &str, version: &str) {
     world.now_ms += 1;
     let id = NodeId::from(id);
@@ -30,7 +30,7 @@ fn runs(world: &mut World, id: &str, version: &str) {
     world.done(RecordHello { stream: Some(Attachment { server: 1, start: 1, stream: 1 }), preflight, ..hello });
 }
 
-/// A cluster with patches that has formed, and whose machines have said what they run.
+/// Returns a formed cluster with kubeadm patches, whose machines have reported their versions.
 fn formed() -> World {
     let mut world = World::busy();
     world.settle();
@@ -49,7 +49,7 @@ fn end(world: &mut World, number: u64, summary: &str) {
 }
 
 #[test]
-fn a_cluster_is_checked_each_day_and_after_a_control_plane_has_changed_and_only_a_repair_is_told() {
+fn settings_are_checked_daily_and_after_control_plane_change() {
     let mut world = formed();
     let due = |world: &World| world.state.settings_due(cluster(world), world.now_ms);
     runs(&mut world, WORKER, "v1.37.0");
@@ -70,7 +70,7 @@ fn a_cluster_is_checked_each_day_and_after_a_control_plane_has_changed_and_only_
 }
 
 #[test]
-fn a_change_during_a_check_calls_for_another() {
+fn change_during_check_triggers_another_check() {
     let mut world = formed();
     let started_ms = world.now_ms;
     runs(&mut world, PLANES[0], "v1.37.0");
@@ -80,7 +80,7 @@ fn a_change_during_a_check_calls_for_another() {
 }
 
 #[test]
-fn control_planes_get_their_patches_back_after_the_upgrade_and_one_at_a_time() {
+fn control_planes_are_repatched_serially_after_upgrade() {
     let mut world = formed();
     let keep = |world: &mut World, id: &str| world.apply(KeepMachine { node: id.into() }).ok();
     assert_eq!(keep(&mut world, WORKER), None, "nothing has changed");
@@ -100,7 +100,7 @@ fn control_planes_get_their_patches_back_after_the_upgrade_and_one_at_a_time() {
 }
 
 #[test]
-fn labels_are_checked_each_day_on_the_nodes_that_have_any() {
+fn labels_are_checked_daily_on_labelled_nodes() {
     let mut world = formed();
     world.state.nodes.get_mut(&WORKER.into()).unwrap().labelling.labels.insert("rack".into(), "7".into());
     let due = |world: &World| world.state.labels_due(cluster(world), world.now_ms);
@@ -113,7 +113,7 @@ fn labels_are_checked_each_day_on_the_nodes_that_have_any() {
 }
 
 #[test]
-fn a_failed_check_of_a_machine_is_retried_after_a_backoff_and_a_fix_is_an_event() {
+fn failed_machine_check_backs_off_and_correction_emits_event() {
     let mut world = formed();
     let keep = || KeepMachine { node: WORKER.into() };
     runs(&mut world, WORKER, "v1.37.0");

@@ -1,5 +1,5 @@
-//! A small fleet to try the rules on. Every command is applied as the log applies it, and is
-//! watched on its way: a refusal leaves no trace, and what holds always is looked at after each.
+//! A small test fleet. Every command is applied as if from the Raft log and then checked: a
+//! rejected command must have no effect, and all invariants must hold.
 
 pub(crate) mod friendly;
 pub(crate) mod invariants;
@@ -35,8 +35,8 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// A founded fleet with cluster `c1`: pools `control` (bound), `workers` (token) and `queue`
-    /// (approve).
+    /// Creates a fleet with cluster `c1` and its pools `control` (bound), `workers` (token) and
+    /// `queue` (approve).
     pub(crate) fn new() -> Self {
         let mut world = Self { state: State::default(), now_ms: START_MS };
         world.done(found());
@@ -44,12 +44,12 @@ impl World {
         world
     }
 
-    /// Creates the same fleet, with Muster approving certificate requests.
+    /// Like `new`, but Muster approves CSRs.
     pub(crate) fn with_approval() -> Self {
         Self::approving(CsrApproval::Muster)
     }
 
-    /// The same, and who approves is said.
+    /// Like `new`, but with the given CSR approval mode.
     pub(crate) fn approving(csr_approval: CsrApproval) -> Self {
         let mut world = Self { state: State::default(), now_ms: START_MS };
         world.done(found());
@@ -57,8 +57,7 @@ impl World {
         world
     }
 
-    /// The same with tokens made and six machines enrolled: three control planes, two workers, one
-    /// that waits.
+    /// Like `new`, but with 6 enrolled machines: 3 control planes, 2 workers and 1 pending machine.
     pub(crate) fn busy() -> Self {
         let mut world = Self::new();
         for (machine, name) in [(1, "cp1"), (2, "cp2"), (3, "cp3")] {
@@ -72,12 +71,12 @@ impl World {
         world
     }
 
-    /// Applies a command and gives all of its outcome.
+    /// Applies a command and returns its reply and changes.
     pub(crate) fn command(&mut self, envelope: CommandEnvelope) -> Applied {
         invariants::apply_watched(&mut self.state, Stamp { now_ms: self.now_ms }, envelope)
     }
 
-    /// Applies a command.
+    /// Applies a command and returns its typed reply.
     pub(crate) fn apply<V: TypedCommand>(&mut self, command: V) -> Result<V::Reply, Refusal> {
         let reply = self.command(CommandEnvelope { request: None, command: command.into() }).reply?;
         Ok(V::reply(reply).expect("a command is answered with its own reply"))
@@ -89,7 +88,7 @@ impl World {
         self.apply(command).expect("the command is carried out")
     }
 
-    /// Makes a token for a pool, or for one node of it.
+    /// Creates an enrolment token for a pool of `c1`, or for one of its nodes.
     pub(crate) fn token(&mut self, id: &str, pool: &str, name: Option<&str>, uses: u32) -> (TokenId, Digest) {
         self.done(token(id, "c1", pool, name, uses));
         shown(id)
@@ -100,7 +99,7 @@ impl World {
         self.apply(enrol(machine, token))
     }
 
-    /// A control plane named `name`, admitted by its own token.
+    /// Enrols a control plane named `name` with its own token.
     pub(crate) fn control_plane(&mut self, machine: u8, name: &str) -> NodeId {
         let token = self.token(&format!("t-{name}"), "control", Some(name), 1);
         let enrolled = self.enrol(machine, Some(token)).expect("admitted");
@@ -108,7 +107,7 @@ impl World {
         enrolled.node
     }
 
-    /// A worker admitted by a pool token.
+    /// Enrols a worker with a pool token.
     pub(crate) fn worker(&mut self, machine: u8) -> NodeId {
         let token = self.token(&format!("t-{machine}"), "workers", None, 1);
         let enrolled = self.enrol(machine, Some(token)).expect("admitted");
@@ -116,19 +115,19 @@ impl World {
         enrolled.node
     }
 
-    /// A machine that waits for an operator.
+    /// Enrols a machine without a token, so that it awaits approval.
     pub(crate) fn pending(&mut self, machine: u8) -> NodeId {
         let enrolled = self.enrol(machine, None).expect("queued");
         assert!(!enrolled.admitted);
         enrolled.node
     }
 
-    /// The hello by which a node's machine shows that key.
+    /// Returns the hello with which a node's agent presents `key`.
     pub(crate) fn confirmation(&self, node: &NodeId, key: Digest) -> RecordHello {
         confirmation(&self.state, node, key)
     }
 
-    /// An operator's word for a machine as it is seen now, to go where it is suggested.
+    /// Returns an approval of the machine's current key and facts, with the suggested placement.
     pub(crate) fn approval(&self, node: &NodeId) -> ApproveNode {
         let seen = self.node(node);
         ApproveNode {
@@ -159,7 +158,7 @@ pub(crate) fn secret(number: u8) -> SealedSecret {
     SealedSecret { revision: 1, sealed: Sealed { epoch: 1, format: 1, bytes: Bytes(vec![number; 4]) } }
 }
 
-/// What a machine shows of a token: its id, and a hash that follows from it.
+/// Returns the token proof that a machine presents: the ID and a fake hash derived from it.
 pub(crate) fn shown(id: &str) -> (TokenId, Digest) {
     let sum = id.bytes().fold(7_u8, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte));
     (id.into(), digest(sum))
@@ -200,13 +199,13 @@ pub(crate) fn spec(cluster: &str) -> ClusterSpec {
     spec
 }
 
-/// Sets who approves certificate requests.
+/// Sets the spec's CSR approval mode.
 pub(crate) fn approved_by(mut spec: ClusterSpec, csr_approval: CsrApproval) -> ClusterSpec {
     spec.kubernetes.csr_approval = Some(csr_approval);
     spec
 }
 
-/// The same, where only who has credentials may read `cluster-info`.
+/// Restricts `cluster-info` to authenticated clients.
 pub(crate) fn closed(mut spec: ClusterSpec) -> ClusterSpec {
     spec.kubernetes.cluster_info = Some(ClusterInfo::Closed);
     spec
@@ -235,7 +234,7 @@ pub(crate) fn create(cluster: &str) -> CreateCluster {
     }
 }
 
-/// A cluster that exists and is brought in by a kubeconfig alone.
+/// Returns the command that imports an existing cluster with only a kubeconfig.
 pub(crate) fn brought(cluster: &str) -> CreateCluster {
     let spec = approved_by(spec(cluster), CsrApproval::Muster);
     let pools = spec.pools.iter().filter(|pool| pool.role == Role::Worker).cloned().collect();
@@ -249,8 +248,8 @@ pub(crate) fn brought(cluster: &str) -> CreateCluster {
     }
 }
 
-/// A cluster that exists is brought in, or gets other credentials, which may be late, or is
-/// forgotten.
+/// Returns a command, selected by `by`, that imports a cluster, deletes one, or replaces its
+/// credentials (possibly with a stale revision).
 pub(crate) fn bring(state: &State, cluster: ClusterId, by: u8) -> Command {
     if by % 8 == 6 {
         return DeleteCluster { id: cluster, force: by % 16 == 6, reason: String::new() }.into();

@@ -1,12 +1,11 @@
-//! The interface of the byte store under the log: ordered keys, atomic batches, and a reliable
-//! sync.
+//! The key-value store interface under the log: ordered keys, atomic batches and an explicit sync.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::Error;
 
-/// Writes that become visible and durable together; the last write to a key wins.
+/// A set of writes that is applied atomically. The last write to a key wins.
 #[derive(Default)]
 pub struct Batch {
     writes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
@@ -18,55 +17,55 @@ impl Batch {
         self.writes.insert(key, Some(value));
     }
 
-    /// Removes `key`, whether it exists or not.
+    /// Removes `key` if it exists.
     pub fn delete(&mut self, key: Vec<u8>) {
         self.writes.insert(key, None);
     }
 
-    /// True if the batch would change nothing.
+    /// Returns whether the batch contains no writes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.writes.is_empty()
     }
 
-    /// The writes in key order; `None` is a removal.
+    /// Iterates over the writes in key order. A value of `None` is a deletion.
     pub fn iter(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
         self.writes.iter().map(|(key, value)| (key.as_slice(), value.as_deref()))
     }
 }
 
-/// A byte store under the durability layer. It is owned and called by one thread.
+/// The key-value store under the durability layer. A single thread owns and calls it.
 ///
-/// Any error is final: the layer above ends the process, it never calls again.
+/// Every error is fatal: the caller aborts the process and never retries.
 pub trait Backend: Send + 'static {
-    /// Applies the batch as one: after a crash all of it is there or none. Visible to
-    /// [`Backend::scan`] on return, not yet durable.
+    /// Applies the batch atomically, also across a crash. On return, the writes are visible to
+    /// [`Backend::scan`] but not yet durable.
     ///
     /// # Errors
-    /// What the operating system says.
+    /// Returns any I/O error.
     fn write(&mut self, batch: &Batch) -> Result<(), Error>;
 
-    /// Returns only when everything written so far would survive a power cut.
+    /// Blocks until all previous writes would survive a power failure.
     ///
     /// # Errors
-    /// What the operating system says; what was written since the last success may be lost.
+    /// Returns any I/O error. Writes since the last successful sync may then be lost.
     fn sync(&mut self) -> Result<(), Error>;
 
     /// Visits the pairs with keys in `range`, in key order, and stops at the visitor's first error.
     ///
     /// # Errors
-    /// Those of the disk and those of `visit`.
+    /// Returns any I/O error, or the error from `visit`.
     fn scan(&self, range: Range<&[u8]>, visit: &mut Visit<'_>) -> Result<(), Error>;
 
-    /// Syncs what was written and closes all files. No method may be called afterwards. Dropping
-    /// also closes the files, but cannot report errors.
+    /// Syncs all writes and closes the files. No method may be called afterwards. Dropping also
+    /// closes the files, but cannot report errors.
     ///
     /// # Errors
-    /// What the operating system says; what was written since the last sync may be lost.
+    /// Returns any I/O error. Writes since the last sync may then be lost.
     fn close(&mut self) -> Result<(), Error>;
 }
 
-/// A visitor of key and value.
+/// A callback that receives a key and its value.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), Error> + 'a;
 
 impl Backend for Box<dyn Backend> {

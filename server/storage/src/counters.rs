@@ -1,16 +1,16 @@
-//! What the storage thread has done so far.
+//! Activity counters of the storage thread.
 
 use std::sync::atomic::AtomicU64;
 
 /// Counters of the storage thread, for metrics and tests.
 #[derive(Debug, Default)]
 pub struct Counters {
-    /// Batches written and synchronised.
+    /// The number of batches written and synced.
     pub syncs: AtomicU64,
-    /// Operations acknowledged.
+    /// The number of operations acknowledged.
     pub operations: AtomicU64,
-    /// Bytes of all payloads appended since the start.
+    /// The total payload bytes appended since startup.
     pub appended_bytes: AtomicU64,
-    /// Bytes of all payloads now in the log.
+    /// The total payload bytes currently in the log.
     pub log_bytes: AtomicU64,
 }

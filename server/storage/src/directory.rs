@@ -9,7 +9,7 @@ use muster_common::files::{self, keep_owner};
 
 use super::Error;
 
-/// The layout described in the header of [`super`]. Lower numbers are from pre-release builds.
+/// The version of the layout described in [`super`]. Lower numbers are from pre-release builds.
 const FORMAT: u32 = 6;
 const MARKER: &str = "CURRENT";
 const MARKER_PREFIX: &str = "muster data ";
@@ -17,24 +17,24 @@ const LOCK: &str = "LOCK";
 const GENERATION: &str = "GENERATION";
 const GENERATION_PREFIX: &str = "muster generation ";
 const LOG: &str = "log";
-/// Suffix of a directory or file that is not finished: whatever carries it may be removed.
+/// The suffix of an incomplete file or directory, which is safe to remove.
 const UNFINISHED: &str = ".new";
 /// Maximum size of the marker, lock and generation files. Each holds one short line.
 const SMALL_FILE_BYTES_MAX: u64 = 4096;
 
-/// A data directory that this process owns until the value is dropped.
+/// A data directory that is locked by this process until the value is dropped.
 #[derive(Debug)]
 pub struct DataDirectory {
     path: PathBuf,
-    /// Keeps the lock; the kernel gives it up when the process ends, however it ends.
+    /// Holds the lock. The kernel releases it when the process exits for any reason.
     _lock: File,
 }
 
 impl DataDirectory {
-    /// Creates the directory if need be (mode 0700) and locks it for this process.
+    /// Creates the directory if needed (mode 0700) and locks it for this process.
     ///
     /// # Errors
-    /// [`Error::Locked`] with the directory and the owner's pid, [`Error::Io`].
+    /// Returns [`Error::Locked`] if another process holds the lock, or [`Error::Io`].
     pub fn open(path: &Path) -> Result<Self, Error> {
         if !path.exists() {
             create_directory(path)?;
@@ -60,16 +60,16 @@ impl DataDirectory {
         Ok(Self { path: path.to_owned(), _lock: lock })
     }
 
-    /// Whether a server has ever created a log in `path`.
+    /// Returns whether a server has ever created a log in `path`.
     #[must_use]
     pub fn was_used(path: &Path) -> bool {
         path.join(MARKER).exists()
     }
 
-    /// Where snapshots lie; created when missing.
+    /// Returns the Raft snapshot directory, creating it if needed.
     ///
     /// # Errors
-    /// [`Error::Io`].
+    /// Returns [`Error::Io`] if it cannot be created.
     pub fn snapshots(&self) -> Result<PathBuf, Error> {
         let path = self.path.join("snapshots");
         if !path.exists() {
@@ -78,17 +78,17 @@ impl DataDirectory {
         Ok(path)
     }
 
-    /// Where the witness of the log lies.
+    /// Returns the path of the file that holds the log's high-water mark.
     #[must_use]
     pub fn witness(&self) -> PathBuf {
         self.path.join("WITNESS")
     }
 
-    /// Increments the start counter and returns it. The result is higher than that of any earlier
-    /// start, and at least `at_least`. Durable on return, so no two starts get the same number.
+    /// Durably increments the start counter and returns it. The result is at least `at_least` and
+    /// higher than that of any earlier start.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if the count cannot be read, [`Error::Io`].
+    /// Returns [`Error::Damaged`] if the stored counter is malformed, or [`Error::Io`].
     pub fn next_generation(&self, at_least: u64) -> Result<u64, Error> {
         let path = self.path.join(GENERATION);
         let before = if path.exists() {
@@ -104,18 +104,19 @@ impl DataDirectory {
         Ok(generation)
     }
 
-    /// Returns the directory of the log. If there is none yet, calls `create` with an empty
-    /// directory. `create` must fill it and make its contents durable.
+    /// Returns the log directory. If there is none yet, calls `create` with an empty directory,
+    /// which it must fill and sync.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if marker and log contradict each other, [`Error::Format`],
-    /// [`Error::PreRelease`], [`Error::Io`], and those of `create`.
+    /// Returns [`Error::Damaged`] if the marker and the log are inconsistent, and [`Error::Format`]
+    /// or [`Error::PreRelease`] for an unsupported layout. Also returns I/O errors and errors from
+    /// `create`.
     pub fn log(&self, create: impl FnOnce(&Path) -> Result<(), Error>) -> Result<PathBuf, Error> {
         let (log, unfinished) = (self.path.join(LOG), self.path.join(format!("{LOG}{UNFINISHED}")));
         let marker = self.path.join(MARKER);
         if !has_marker(&marker)? {
             if log.exists() {
-                // Starting afresh would forget votes and entries.
+                // Creating a new log would lose votes and entries.
                 let detail = format!("{LOG} is there, but {MARKER} is missing");
                 return Err(Error::damaged(self.path.display().to_string(), detail));
             }
@@ -136,7 +137,7 @@ impl DataDirectory {
     }
 }
 
-/// Whether there is a marker; it must name the layout that is known here.
+/// Returns whether the marker file exists. Fails if it names an unsupported layout.
 fn has_marker(path: &Path) -> Result<bool, Error> {
     if !path.exists() {
         return Ok(false);
@@ -190,7 +191,7 @@ fn remove_tree(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// Fsyncs a directory. Without that, even an fsynced file can disappear in a power cut.
+/// Fsyncs a directory. Without this, even an fsynced file can disappear in a power failure.
 pub(super) fn sync_directory(path: &Path) -> Result<(), Error> {
     if cfg!(feature = "planted-bug-no-directory-fsync") {
         return Ok(());
@@ -199,10 +200,10 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), Error> {
     directory.sync_all().map_err(Error::io("fsync", path))
 }
 
-/// Writes a file so that after a crash either the old or the new one is there, whole (mode 0600).
+/// Atomically and durably replaces a file, with mode 0600.
 ///
 /// # Errors
-/// [`Error::Io`]; then the old one is still there.
+/// Returns [`Error::Io`] on failure. The file is never left partially written.
 pub fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     files::replace(path, 0o600, bytes).map_err(Error::io("replace", path))
 }

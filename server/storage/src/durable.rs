@@ -1,12 +1,12 @@
-//! The durability layer: one thread that writes, synchronises, and only then acknowledges.
+//! The durability layer: a single thread that writes, syncs and only then acknowledges.
 //!
 //! ```text
 //! queue ──> drain (≤ 256) ──> one batch ──> write ──> sync ──> acknowledgements, in queue order
 //! ```
 //!
-//! Vote and log share the queue and the batch, so their order on disk is the order in which they
-//! were asked for: Raft loses committed data when a vote overtakes an append. An error or a panic
-//! in here ends the process, once and for good.
+//! Votes and log records share the queue and the batch, so they reach the disk in request order.
+//! Raft can lose committed data if a vote overtakes an append. Any error or panic in this layer
+//! aborts the process.
 
 use std::ops::Range;
 use std::path::Path;
@@ -31,39 +31,40 @@ mod writer;
 
 use writer::Writer;
 
-/// Capacity of the queue. Further senders wait for a free slot.
+/// The capacity of the queue. Further senders wait for a free slot.
 const QUEUE_OPERATIONS_MAX: usize = 256;
 
-/// Called on the storage thread once the operation is on disk. It must be short and must not block.
+/// A callback that runs on the storage thread once an operation is durable. It must be short and
+/// must not block.
 pub type Done = Box<dyn FnOnce() + Send>;
 
-/// One record to append.
+/// A log record to append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Its position: one after the last.
+    /// The log index, which must directly follow the last one.
     pub index: u64,
-    /// What it carries, at most [`super::record::PAYLOAD_BYTES_MAX`].
+    /// The contents, at most [`super::record::PAYLOAD_BYTES_MAX`] bytes.
     pub payload: Vec<u8>,
 }
 
-/// Records by index.
+/// Record payloads with their indices.
 type Records = Vec<(u64, Vec<u8>)>;
 
-/// What was found when the store was opened.
+/// The stored state at the time the store was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
     /// The last saved vote.
     pub vote: Option<Vec<u8>>,
-    /// A committed position; the true one may be further on.
+    /// The stored committed position, which may lag behind the actual one.
     pub committed: Option<Vec<u8>>,
     /// The last purged record.
     pub purged: Option<PurgePoint>,
-    /// The indices present.
+    /// The range of indices in the log.
     pub present: Range<u64>,
 }
 
 enum Operation {
-    /// Records, and the committed position if that is new.
+    /// Appends records, and stores the committed position if it has changed.
     Append(Vec<Record>, Option<Vec<u8>>, Done),
     SaveVote(Vec<u8>, Done),
     Truncate(u64, Done),
@@ -85,7 +86,7 @@ impl Committed {
     }
 }
 
-/// A handle on the storage thread; cheap to clone.
+/// A handle to the storage thread. Cheap to clone.
 #[derive(Clone)]
 pub struct Store {
     operations: mpsc::Sender<Operation>,
@@ -94,22 +95,24 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the log of server `id` in a data directory that this process owns, creating it when
-    /// there is none, and starts the thread.
+    /// Opens or creates the log of server `id` in a locked data directory, and starts the storage
+    /// thread.
     ///
     /// # Errors
-    /// [`Error::Damaged`], [`Error::OtherServer`], [`Error::Format`], [`Error::Io`].
+    /// Fails if the log is corrupt ([`Error::Damaged`]), belongs to another server
+    /// ([`Error::OtherServer`]), has an unsupported format ([`Error::Format`]) or cannot be
+    /// accessed ([`Error::Io`]).
     pub fn open(directory: &DataDirectory, id: u64) -> Result<(Self, StoreThread, Opened), Error> {
         let backend = Segments::open(&directory.log(|path| create_log(path, id))?)?;
         let witness = Witness::open(directory.witness(), last_batch(&backend)?)?;
         Self::run(backend, id, Some(witness))
     }
 
-    /// Like [`Store::open`], but with a given backend, as in a simulation. Prepares the backend if
-    /// it is empty.
+    /// Opens a store like [`Store::open`], but on the given backend, for example in a simulation.
+    /// Initialises the backend if it is empty.
     ///
     /// # Errors
-    /// As [`Store::open`].
+    /// See [`Store::open`].
     pub fn open_on(
         mut disk: Box<dyn Backend>,
         directory: &DataDirectory,
@@ -122,10 +125,11 @@ impl Store {
         Self::run(disk, id, Some(witness))
     }
 
-    /// Starts the thread over a backend that was prepared with [`prepare`], without a witness.
+    /// Starts the storage thread on a backend initialised with [`prepare`], without a high-water
+    /// mark file.
     ///
     /// # Errors
-    /// [`Error::Damaged`], [`Error::OtherServer`], [`Error::Format`], and those of the backend.
+    /// See [`Store::open`]. Also returns errors from the backend.
     pub fn start(backend: impl Backend, id: u64) -> Result<(Self, StoreThread, Opened), Error> {
         Self::run(backend, id, None)
     }
@@ -153,10 +157,11 @@ impl Store {
         Ok((Self { operations, committed, counters }, thread, opened))
     }
 
-    /// Queues records for the end of the log; `done` is called when they are on disk.
+    /// Queues records for appending, and calls `done` once they are durable.
     ///
     /// # Errors
-    /// [`Error::TooLarge`] before anything was queued, [`Error::Closed`].
+    /// Returns [`Error::TooLarge`] without queuing anything if a record is too large, or
+    /// [`Error::Closed`] if the storage thread has stopped.
     pub async fn append(&self, records: Vec<Record>, done: Done) -> Result<(), Error> {
         let limit = super::record::PAYLOAD_BYTES_MAX;
         if let Some(record) = records.iter().find(|record| record.payload.len() > limit) {
@@ -165,10 +170,10 @@ impl Store {
         self.send(Operation::Append(records, self.committed.take(), done)).await
     }
 
-    /// Saves the vote; returns when it is on disk.
+    /// Saves the vote and waits until it is durable.
     ///
     /// # Errors
-    /// [`Error::Closed`].
+    /// Returns [`Error::Closed`] if the storage thread has stopped.
     pub async fn save_vote(&self, vote: Vec<u8>) -> Result<(), Error> {
         self.durably(|done| Operation::SaveVote(vote, done)).await
     }
@@ -179,34 +184,34 @@ impl Store {
         self.committed.note(position);
     }
 
-    /// Removes all records from `from` on; returns when they are gone from disk.
+    /// Durably removes all records from index `from` onwards.
     ///
     /// # Errors
-    /// [`Error::Closed`].
+    /// Returns [`Error::Closed`] if the storage thread has stopped.
     pub async fn truncate(&self, from: u64) -> Result<(), Error> {
         self.durably(|done| Operation::Truncate(from, done)).await
     }
 
-    /// Removes all records up to and with the point's; returns when they are gone from disk.
+    /// Durably removes all records up to and including `point`.
     ///
     /// # Errors
-    /// [`Error::Closed`].
+    /// Returns [`Error::Closed`] if the storage thread has stopped.
     pub async fn purge(&self, point: PurgePoint) -> Result<(), Error> {
         self.durably(|done| Operation::Purge(point, done)).await
     }
 
-    /// Reads the records of `range` that are present, as many as fit in `bytes_max` but at least
-    /// one. Sees every operation that was queued before.
+    /// Reads the existing records in `range`, up to `bytes_max` but at least one. The read observes
+    /// all previously queued operations.
     ///
     /// # Errors
-    /// [`Error::Closed`].
+    /// Returns [`Error::Closed`] if the storage thread has stopped.
     pub async fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Records, Error> {
         let (reply, records) = oneshot::channel();
         self.send(Operation::Read(range, bytes_max, reply)).await?;
         records.await.map_err(|_| Error::Closed)
     }
 
-    /// What the thread has done so far.
+    /// Returns the storage thread's counters.
     #[must_use]
     pub fn counters(&self) -> Arc<Counters> {
         self.counters.clone()
@@ -215,7 +220,7 @@ impl Store {
     async fn durably(&self, operation: impl FnOnce(Done) -> Operation) -> Result<(), Error> {
         let (sender, done) = oneshot::channel();
         let acknowledge = Box::new(move || {
-            // Whoever asked may have gone; the write stands all the same.
+            // The caller may have stopped waiting, which does not affect the write.
             let _ = sender.send(());
         });
         self.send(operation(acknowledge)).await?;
@@ -233,10 +238,10 @@ fn create_log(path: &Path, id: u64) -> Result<(), Error> {
     backend.close()
 }
 
-/// Writes the server's id into an empty backend.
+/// Initialises an empty backend with the server's ID.
 ///
 /// # Errors
-/// Those of the backend.
+/// Returns any error from the backend.
 pub fn prepare(backend: &mut impl Backend, id: u64) -> Result<(), Error> {
     let mut batch = Batch::default();
     batch.put(Kind::Identity.key(), seal_value(Kind::Identity, &id.to_be_bytes())?);
@@ -253,7 +258,7 @@ fn verify_identity(backend: &impl Backend, id: u64) -> Result<(), Error> {
     }
 }
 
-/// The number of the last batch in the backend; zero before the first.
+/// Returns the number of the last batch in the backend, or 0 if there is none.
 pub(super) fn last_batch(backend: &impl Backend) -> Result<u64, Error> {
     let found = read_value(backend, Kind::Batch)?;
     match found.as_deref().map(<[u8; 8]>::try_from) {

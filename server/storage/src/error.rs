@@ -1,31 +1,31 @@
-//! One error for all of storage: each says what was being done to which file.
+//! The error type of the storage crate.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why storage could not do what was asked. None of these may be retried: see the module's header.
+/// A storage error. None of these may be retried; see the crate documentation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Another live process owns the data directory.
+    /// Another running process has locked the data directory.
     #[error("data directory {} is in use by {holder}: only one server may run on it", directory.display())]
     Locked {
-        /// The directory that was asked for.
+        /// The data directory.
         directory: PathBuf,
-        /// "process 4711", or "another process" when its pid is not known.
+        /// The lock holder: "process 4711", or "another process" if its PID is unknown.
         holder: String,
     },
     /// A file operation failed.
     #[error("cannot {action} {}", path.display())]
     Io {
-        /// What was tried, as a verb: "open", "fsync".
+        /// The failed operation as a verb, such as "open" or "fsync".
         action: &'static str,
-        /// On which file or directory.
+        /// The affected file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
-    /// The operating system gives no thread for the log.
+    /// The storage thread could not be spawned.
     #[error("cannot start the storage thread")]
     Thread(#[source] io::Error),
     /// Stored data is corrupt or missing.
@@ -33,19 +33,19 @@ pub enum Error {
         "{what} is damaged: {detail}; this server must not run on it: remove it from the fleet and add it anew, or restore a backup"
     )]
     Damaged {
-        /// Which record or file.
+        /// The affected record or file.
         what: String,
-        /// What is wrong with it. Never quotes the bytes: they may be secret.
+        /// A description of the corruption. It never quotes the data, which may be secret.
         detail: String,
     },
-    /// The bytes were written by a later version of this program, or by another program.
+    /// The data was written by a later version of Muster, or by another program.
     #[error("{what} has format {found}, this program knows {known}")]
     Format {
-        /// Which record or file.
+        /// The affected record or file.
         what: String,
-        /// The number found.
+        /// The format version found.
         found: u32,
-        /// The newest number known here.
+        /// The newest supported format version.
         known: u32,
     },
     /// The data directory has a format that was never released.
@@ -57,42 +57,43 @@ pub enum Error {
     PreRelease {
         /// The file that records the format.
         marker: PathBuf,
-        /// The format found.
+        /// The format version found.
         found: u32,
     },
     /// The directory belongs to another server.
     #[error("the log belongs to server {found}, not to server {expected}: was a disk moved?")]
     OtherServer {
-        /// The id in the settings.
+        /// The expected server ID.
         expected: u64,
-        /// The id on disk.
+        /// The server ID on disk.
         found: u64,
     },
-    /// A value does not fit where it should go.
+    /// A value exceeds its size limit.
     #[error("{what} has {bytes} bytes, the limit is {limit}")]
     TooLarge {
-        /// The value that is too large.
+        /// A description of the value.
         what: &'static str,
-        /// Its size in bytes.
+        /// The value's size in bytes.
         bytes: usize,
         /// The limit in bytes.
         limit: usize,
     },
-    /// The caller broke a rule of the log, for instance by leaving a hole.
+    /// The caller violated an invariant of the log, for example by leaving a gap.
     #[error("the log was asked for something it must not do: {0}")]
     Rule(String),
-    /// The storage thread has ended.
+    /// The storage thread has stopped.
     #[error("storage is closed")]
     Closed,
 }
 
 impl Error {
-    /// An error for corrupt data: `what` was read, and `detail` says what is wrong with it.
+    /// Creates an error for corrupt data. `what` names the data, and `detail` describes the
+    /// corruption.
     pub fn damaged(what: impl Into<String>, detail: impl Into<String>) -> Self {
         Self::Damaged { what: what.into(), detail: detail.into() }
     }
 
-    /// An adapter for `map_err` on file operations.
+    /// Returns an adapter for `map_err` on file operations.
     pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Io { action, path, source }

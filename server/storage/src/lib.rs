@@ -1,23 +1,27 @@
-//! What survives a power cut: vote, log and snapshots of one server.
+//! Crash-safe storage for one server's Raft vote, log and snapshots.
 //!
 //! ```text
 //! <data directory>/
-//!   LOCK              flock and pid of the server that owns the directory
-//!   CURRENT           the number of this layout; written when the log was made, so that one that is lost is noticed
-//!   GENERATION        how often a server was started here
-//!   WITNESS           how far the log must reach, kept outside the log
+//!   LOCK              flock and PID of the server that owns the directory
+//!   CURRENT           layout version; written when the log is created, so that a lost log is detected
+//!   GENERATION        number of server starts
+//!   WITNESS           high-water mark of the log, stored outside it
 //!   log/              segments
-//!   snapshots/        one file per snapshot, the newest two are kept
+//!   snapshots/        one file per snapshot; the newest 2 are kept
 //! ```
 //!
-//! Reading order: [`directory`] (what lies where), [`backend`] (what a byte store must offer),
-//! [`segments`] (the one on disk), [`record`] (bytes of a record), [`log`] (which records there
-//! are), [`durable`] (the one thread that writes, synchronises and only then acknowledges),
-//! [`witness`] (what a log that lost its tail cannot hide), [`snapshots`].
+//! [`Store`] is the main entry point. It sends operations to a single thread ([`durable`]) that
+//! writes, syncs and only then acknowledges. The other parts are:
 //!
-//! Absent on purpose: Raft types (bytes and indices only), retries and repairs. After any error of
-//! the disk the process ends: the kernel marks pages clean after a failed fsync, so a second one
-//! that succeeds proves nothing.
+//! - [`directory`]: the layout and lock of the data directory.
+//! - [`backend`]: the key-value store interface, which [`segments`] implements on disk.
+//! - [`record`] and [`log`]: the encoding of records and their in-memory index.
+//! - [`witness`]: the high-water mark, which detects a log that has lost its tail.
+//! - [`snapshots`]: Raft snapshot files.
+//!
+//! The crate handles only bytes and indices, not Raft types. It never retries or repairs: any disk
+//! error aborts the process. The kernel marks pages clean after a failed fsync, so a successful
+//! retry does not mean that the data is durable.
 
 pub mod backend;
 mod counters;

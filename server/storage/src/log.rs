@@ -1,8 +1,9 @@
-//! The in-memory index of the log. Turns appends, truncations and purges into writes, and rejects
-//! gaps.
+//! The in-memory index of the log. It translates appends, truncations and purges into writes, and
+//! rejects gaps.
 //!
-//! Pure apart from reading through a [`Backend`]. The whole log is verified when it is opened:
-//! after the purge point, every record must be present and intact, and the hash chain unbroken.
+//! Its only I/O is reading through a [`Backend`]. The whole log is verified when it is opened:
+//! every record after the purge point must be present and intact, and the hash chain must be
+//! unbroken.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -13,16 +14,16 @@ use super::Error;
 use super::backend::{Backend, Batch};
 use super::record::{self, Digest, Kind};
 
-/// The last record that a snapshot made superfluous.
+/// The last record that was purged because a snapshot covers it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PurgePoint {
-    /// Its index; the log begins one after it.
+    /// The record's index. The log starts at the next index.
     pub index: u64,
-    /// What the caller wants to know of it later (Raft's log id), opaque here.
+    /// Opaque data that the caller stores with the purge point (the Raft log ID).
     pub detail: Vec<u8>,
 }
 
-/// The single values found when the log was opened, as they were saved.
+/// The vote and committed position that were stored when the log was opened.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Values {
     pub(super) vote: Option<Vec<u8>>,
@@ -32,14 +33,14 @@ pub(super) struct Values {
 /// The range of the log, and the digest and size of each record.
 #[derive(Debug, Default)]
 pub(super) struct Log {
-    /// Index of the first slot. `None` until something is appended or purged; the first append may
-    /// then have any index.
+    /// The index of the first slot. `None` until something is appended or purged, in which case the
+    /// first append may have any index.
     first: Option<u64>,
     slots: VecDeque<Slot>,
-    /// The sum over all slots.
+    /// The total payload size of all slots.
     payload_bytes: usize,
     purged: Option<PurgePoint>,
-    /// Digest of the last purged record; zero if it was purged without ever having been here.
+    /// The digest of the last purged record, or zero if that record was never stored here.
     anchor: Digest,
 }
 
@@ -50,10 +51,10 @@ struct Slot {
 }
 
 impl Log {
-    /// Reads and verifies everything that is stored.
+    /// Reads and verifies the whole log.
     ///
     /// # Errors
-    /// [`Error::Damaged`] naming the first thing that is wrong; those of the backend.
+    /// Returns [`Error::Damaged`] for the first corruption found, or an error from the backend.
     pub(super) fn open(backend: &impl Backend) -> Result<(Self, Values), Error> {
         let extent = read_value(backend, Kind::Extent)?.map(|bytes| Extent::parse(&bytes)).transpose()?;
         let mut log = Self::default();
@@ -72,18 +73,18 @@ impl Log {
         Ok((log, Values { vote, committed }))
     }
 
-    /// The indices present.
+    /// Returns the range of indices in the log.
     pub(super) fn range(&self) -> Range<u64> {
         let first = self.first.unwrap_or(0);
         first..first + self.slots.len() as u64
     }
 
-    /// The purge point, if anything was ever purged.
+    /// Returns the purge point, if anything was ever purged.
     pub(super) fn purged(&self) -> Option<&PurgePoint> {
         self.purged.as_ref()
     }
 
-    /// Bytes of all payloads present.
+    /// Returns the total payload size of the log in bytes.
     pub(super) fn payload_bytes(&self) -> usize {
         self.payload_bytes
     }
@@ -93,10 +94,11 @@ impl Log {
         self.slots.push_back(slot);
     }
 
-    /// Adds one record at the end.
+    /// Appends one record.
     ///
     /// # Errors
-    /// [`Error::Rule`] if it would leave a hole or overwrite, [`Error::TooLarge`].
+    /// Returns [`Error::Rule`] if it would leave a gap or overwrite a record, or
+    /// [`Error::TooLarge`].
     pub(super) fn append(&mut self, batch: &mut Batch, index: u64, payload: &[u8]) -> Result<(), Error> {
         let end = self.range().end;
         if self.first.is_some() && index != end {
@@ -112,7 +114,7 @@ impl Log {
         self.put_extent(batch)
     }
 
-    /// Removes all records from `from` on.
+    /// Removes all records from index `from` onwards.
     pub(super) fn truncate(&mut self, batch: &mut Batch, from: u64) -> Result<(), Error> {
         while self.range().end > from {
             let index = self.range().end - 1;
@@ -153,11 +155,11 @@ impl Log {
         self.put_extent(batch)
     }
 
-    /// The payloads of the records in `range` that are present, in order. Stops early once
-    /// `bytes_max` is reached, but never before the first.
+    /// Returns the payloads of the existing records in `range`, in order. Stops at `bytes_max`, but
+    /// returns at least one record.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if what lies there is not what was written; those of the backend.
+    /// Returns [`Error::Damaged`] if a record is missing or corrupt, or an error from the backend.
     pub(super) fn read(
         &self,
         backend: &impl Backend,
@@ -241,7 +243,7 @@ impl Log {
     }
 }
 
-/// Where the log begins and ends.
+/// The bounds of the log and the digest of its last record.
 #[derive(Debug, PartialEq, Eq)]
 struct Extent {
     first: u64,
@@ -267,7 +269,7 @@ impl Extent {
 /// Reads and verifies a single value.
 ///
 /// # Errors
-/// [`Error::Damaged`]; those of the backend.
+/// Returns [`Error::Damaged`] if the value is corrupt, or an error from the backend.
 pub(super) fn read_value(backend: &impl Backend, kind: Kind) -> Result<Option<Vec<u8>>, Error> {
     let key = kind.key();
     let mut after = key.clone();
@@ -284,7 +286,7 @@ fn slot_number(present: &Range<u64>, index: u64) -> usize {
     usize::try_from(index - present.start).unwrap_or(usize::MAX)
 }
 
-/// Visits the records whose index is in `range`, each verified.
+/// Verifies and visits the records whose index is in `range`.
 fn visit_records(
     backend: &impl Backend,
     range: Range<u64>,

@@ -1,12 +1,12 @@
-//! The process that a server runs in, as consensus and storage see it: tasks, blocking work,
-//! randomness and exit.
+//! The process abstraction used by consensus and storage: tasks, blocking work, randomness and
+//! exit.
 //!
-//! In production these come from tokio and the OS. The simulation in `tests` runs a whole group of
+//! In production these come from Tokio and the OS. The simulation in `tests` runs a whole group of
 //! servers on one thread in virtual time. There, each server's tasks belong to a [`Simulated`]
 //! process, which can be killed or paused as a whole, has a seeded random generator, and has a disk
 //! that takes virtual time. Production code never sets one.
 //!
-//! Absent on purpose: which faults happen, and when. The simulation decides that.
+//! The simulation, not this module, decides which faults happen and when.
 
 use std::future::Future;
 use std::io::Write as _;
@@ -17,17 +17,17 @@ use std::time::Duration;
 
 use tokio::task::{AbortHandle, JoinHandle};
 
-/// One simulated process: everything its tasks share.
+/// A simulated process, shared by all of its tasks.
 pub trait Simulated: Send + Sync {
     /// Registers a task that was spawned in this process.
     fn adopt(&self, task: AbortHandle);
-    /// Whether its tasks may run now; if not, `waker` is called once they may.
+    /// Returns whether the process's tasks may run now. If not, `waker` is called once they may.
     fn may_run(&self, waker: &Waker) -> bool;
-    /// The next of its random numbers.
+    /// Returns the next number from the process's random generator.
     fn random(&self) -> u64;
-    /// How long its next disk sync takes.
+    /// Returns the duration of the next disk sync.
     fn disk_pause(&self) -> Duration;
-    /// Ends the process with a reason. Its tasks must not run afterwards.
+    /// Terminates the process with a reason. Its tasks must not run afterwards.
     fn end(&self, why: &str);
 }
 
@@ -35,19 +35,20 @@ tokio::task_local! {
     static CURRENT: Arc<dyn Simulated>;
 }
 
-/// The simulated process that this task belongs to; `None` outside a simulation.
+/// Returns the simulated process of the current task, or `None` outside a simulation.
 #[must_use]
 pub fn simulated() -> Option<Arc<dyn Simulated>> {
     CURRENT.try_with(Arc::clone).ok()
 }
 
-/// Spawns a task that lives and dies with the process of whoever spawns it.
+/// Spawns a task in the caller's process, whether real or simulated.
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
-    // Boxed, so that tokio's code for a task is compiled once for each output, not for each future.
+    // Box the future, so that Tokio's task code is compiled once per output type instead of once
+    // per future.
     let future: Pin<Box<dyn Future<Output = F::Output> + Send>> = Box::pin(future);
     match simulated() {
         Some(process) => spawn_in(process, future),
@@ -67,7 +68,7 @@ where
     task
 }
 
-/// Runs work that blocks on disk or CPU off the async threads. If it panics, the process ends.
+/// Runs disk-bound or CPU-bound work off the async threads. A panic aborts the process.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let guarded = move || {
         let _guard = EndOnPanic("work on the disk");
@@ -79,21 +80,21 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     }
     match tokio::task::spawn_blocking(guarded).await {
         Ok(value) => value,
-        // Only a runtime that is shutting down refuses blocking work; then nobody waits for this
-        // either.
+        // This happens only during runtime shutdown, when nothing waits for the result.
         Err(_) => std::future::pending().await,
     }
 }
 
-/// Says why and ends the process at once: nothing may be acknowledged, read or written after this.
+/// Logs `why` and aborts the process immediately, so that nothing more is acknowledged, read or
+/// written.
 pub fn end(why: &str) -> ! {
     note_end(why);
     // Reached only in a simulation. The process's other tasks are aborted; unwinding ends this one.
     std::panic::resume_unwind(Box::new("the simulated process has ended"))
 }
 
-/// A guard that ends the process if a panic unwinds through it. Half-done work has no defined
-/// state, and other tasks would otherwise continue without it. Holds a description of the work.
+/// A guard that aborts the process if a panic unwinds through it, so that other tasks do not
+/// continue after partially completed work. The field describes the work.
 pub struct EndOnPanic(pub &'static str);
 
 impl Drop for EndOnPanic {
@@ -104,7 +105,7 @@ impl Drop for EndOnPanic {
     }
 }
 
-/// Returns in a simulation only.
+/// Logs `why` and aborts the process. Returns only in a simulation.
 fn note_end(why: &str) {
     if let Some(process) = simulated() {
         return process.end(why);
@@ -116,7 +117,7 @@ fn note_end(why: &str) {
     std::process::abort()
 }
 
-/// A task that runs only while its process may.
+/// A future that is polled only while its simulated process may run.
 struct Gated<F> {
     process: Arc<dyn Simulated>,
     future: Pin<Box<F>>,

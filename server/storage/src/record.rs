@@ -1,30 +1,30 @@
-//! The bytes of what is stored: keys, sealed values and log records. Pure.
+//! The encoding of keys, checksummed values and log records. Performs no I/O.
 //!
-//! Format 1. All integers big-endian.
+//! Format 1. All integers are big-endian.
 //!
 //! ```text
 //! value   = format:u8 kind:u8 length:u32 payload sha256(all before)
 //! record  = format:u8 kind:u8 index:u64 previous:[u8;32] length:u32 payload sha256(all before)
-//! keys      01 kind                 a sealed value
+//! keys      01 kind                 a value
 //!           02 index:u64            a record
 //! ```
 //!
-//! `previous` is the digest that ends the record before, so a swapped, missing or replayed record
-//! breaks the chain; the digest also finds every flipped bit, which a checksum of 32 bits may miss.
+//! `previous` is the digest of the preceding record, so a swapped, missing or replayed record
+//! breaks the chain. The digest also detects corruption that a 32-bit checksum could miss.
 
 use sha2::{Digest as _, Sha256};
 
 use super::Error;
 
-/// The number of the format described in the header of this file.
+/// The version of the record format described in the module documentation.
 pub const FORMAT: u8 = 1;
 
-/// The longest payload of one record, in bytes. One entry is one batch of commands: the batcher
-/// folds up to 256 KiB, and a single command may be larger, up to this. More would hold up the
-/// heartbeats behind one fsync.
+/// The maximum payload size of a record, in bytes. A Raft entry is a batch of commands of up to 256
+/// KiB, or one larger command up to this limit. Larger records would delay heartbeats behind a
+/// single fsync.
 pub const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
 
-/// A SHA-256 digest; all zero stands for "nothing before".
+/// A SHA-256 digest. All zeros means that there is no previous record.
 pub type Digest = [u8; 32];
 
 const DIGEST_BYTES: usize = 32;
@@ -34,25 +34,26 @@ const RECORD_KIND: u8 = 0x10;
 const VALUE_KEYS: u8 = 0x01;
 const RECORD_KEYS: u8 = 0x02;
 
-/// The single values beside the log. The numbers are stored: never reuse one.
+/// The kinds of single values stored next to the log. The numbers are persisted and must never be
+/// reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Whose log this is.
+    /// The ID of the server that owns the log.
     Identity = 1,
-    /// Raft's vote.
+    /// The Raft vote.
     Vote = 2,
-    /// How far the log was known to be committed; may lag.
+    /// The last known committed position, which may lag.
     Committed = 3,
     /// The last purged record.
     Purged = 4,
-    /// Where the log begins and ends, so that a missing first or last record is noticed.
+    /// The bounds of the log, which reveal a missing first or last record.
     Extent = 5,
     /// The number of the last batch; see [`super::witness`].
     Batch = 6,
 }
 
 impl Kind {
-    /// The key under which the value lies.
+    /// Returns the key under which this value is stored.
     #[must_use]
     pub fn key(self) -> Vec<u8> {
         vec![VALUE_KEYS, self as u8]
@@ -70,16 +71,16 @@ impl Kind {
     }
 }
 
-/// The key of the record at `index`.
+/// Returns the key of the record at `index`.
 #[must_use]
 pub fn record_key(index: u64) -> Vec<u8> {
     [&[RECORD_KEYS][..], &index.to_be_bytes()].concat()
 }
 
-/// The index in a record's key.
+/// Extracts the index from a record's key.
 ///
 /// # Errors
-/// [`Error::Damaged`] for a key this file does not make.
+/// Returns [`Error::Damaged`] if the key is malformed.
 pub fn parse_record_key(key: &[u8]) -> Result<u64, Error> {
     match key.split_first() {
         Some((&RECORD_KEYS, index)) => index.try_into().ok().map(u64::from_be_bytes),
@@ -88,10 +89,10 @@ pub fn parse_record_key(key: &[u8]) -> Result<u64, Error> {
     .ok_or_else(|| Error::damaged("the log", "a key has a form that was never written"))
 }
 
-/// Wraps a payload so that [`open_value`] can tell that it is whole and where it belongs.
+/// Encodes a payload with its kind and a checksum, which [`open_value`] verifies.
 ///
 /// # Errors
-/// [`Error::TooLarge`] above [`PAYLOAD_BYTES_MAX`].
+/// Returns [`Error::TooLarge`] if the payload exceeds [`PAYLOAD_BYTES_MAX`].
 pub fn seal_value(kind: Kind, payload: &[u8]) -> Result<Vec<u8>, Error> {
     let length = bounded_length(kind.name(), payload)?;
     let mut bytes = Vec::with_capacity(VALUE_HEAD_BYTES + payload.len() + DIGEST_BYTES);
@@ -102,10 +103,10 @@ pub fn seal_value(kind: Kind, payload: &[u8]) -> Result<Vec<u8>, Error> {
     Ok(bytes)
 }
 
-/// The payload of a sealed value.
+/// Verifies an encoded value and returns its payload.
 ///
 /// # Errors
-/// [`Error::Damaged`] or, if a later version wrote it, [`Error::Format`].
+/// Returns [`Error::Damaged`] if it is corrupt, or [`Error::Format`] if a later version wrote it.
 pub fn open_value(kind: Kind, bytes: &[u8]) -> Result<&[u8], Error> {
     let (body, _) = checked(kind.name(), bytes)?;
     match body.split_at_checked(VALUE_HEAD_BYTES) {
@@ -118,10 +119,10 @@ pub fn open_value(kind: Kind, bytes: &[u8]) -> Result<&[u8], Error> {
     }
 }
 
-/// A log record as bytes, and the digest that the next one must name.
+/// Encodes a log record. Returns its bytes and its digest, which the next record must reference.
 ///
 /// # Errors
-/// [`Error::TooLarge`] above [`PAYLOAD_BYTES_MAX`].
+/// Returns [`Error::TooLarge`] if the payload exceeds [`PAYLOAD_BYTES_MAX`].
 pub fn seal_record(index: u64, previous: &Digest, payload: &[u8]) -> Result<(Vec<u8>, Digest), Error> {
     let length = bounded_length("a log record", payload)?;
     let mut bytes = Vec::with_capacity(RECORD_HEAD_BYTES + payload.len() + DIGEST_BYTES);
@@ -134,23 +135,23 @@ pub fn seal_record(index: u64, previous: &Digest, payload: &[u8]) -> Result<(Vec
     Ok((bytes, digest))
 }
 
-/// A record that was read and found whole.
+/// A decoded and verified log record.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OpenedRecord<'a> {
-    /// Its position in the log.
+    /// The record's log index.
     pub index: u64,
-    /// The digest of the record before it.
+    /// The digest of the preceding record.
     pub previous: Digest,
-    /// Its own digest.
+    /// The digest of this record.
     pub digest: Digest,
-    /// The bytes that the record was written with.
+    /// The record's payload.
     pub payload: &'a [u8],
 }
 
-/// Reads a record that should be at `index`.
+/// Decodes a record and verifies that it belongs at `index`.
 ///
 /// # Errors
-/// [`Error::Damaged`] or, if a later version wrote it, [`Error::Format`].
+/// Returns [`Error::Damaged`] if it is corrupt, or [`Error::Format`] if a later version wrote it.
 pub fn open_record(index: u64, bytes: &[u8]) -> Result<OpenedRecord<'_>, Error> {
     let what = || format!("log record {index}");
     let (body, digest) = checked(&what(), bytes)?;
@@ -183,7 +184,7 @@ fn finish(bytes: &mut Vec<u8>) -> Digest {
     digest
 }
 
-/// Splits off the digest, verifies it, and only then looks at the format number.
+/// Splits off and verifies the digest, and then checks the format version.
 fn checked<'a>(what: &str, bytes: &'a [u8]) -> Result<(&'a [u8], Digest), Error> {
     let Some((body, digest)) = bytes.split_last_chunk::<DIGEST_BYTES>() else {
         return Err(Error::damaged(what, "it is too short"));

@@ -7,14 +7,14 @@
 //! segment = "MUSTSEGM" first:u64 crc:u32 frame*     named after its number; `first` is the sequence of its first frame
 //! frame   = length:u32 crc:u32 body                 length and crc are those of the body
 //! body    = sequence:u64 pair*
-//! pair    = key_bytes:u16 value_bytes:u32 key value value_bytes is all ones where the key is removed
+//! pair    = key_bytes:u16 value_bytes:u32 key value value_bytes is all ones for a deletion
 //! ```
 //!
-//! Integers are big-endian, crc is CRC-32 (IEEE 802.3). Frames are numbered across all segments, so
-//! a missing frame is detected. Only the end of the last segment may be torn, by a power cut before
-//! the sync; [`super::witness`] detects if acknowledged data is missing there. Space for the next
-//! frames is preallocated and reads as zeros, so that an fdatasync does not have to write a new
-//! file length.
+//! Integers are big-endian, and crc is CRC-32 (IEEE 802.3). Frames are numbered across all
+//! segments, so a missing frame is detected. Only the end of the last segment may be torn, by a
+//! power failure before the sync. [`super::witness`] detects if acknowledged data is missing there.
+//! Space for the next frames is preallocated and reads as zeros, so that an fdatasync does not have
+//! to write a new file length.
 //!
 //! Segments are removed oldest first, once they hold no key's newest value. Rarely written values,
 //! such as the vote, are copied to the newest segment so that old segments can be removed.
@@ -37,11 +37,11 @@ mod frame;
 
 use frame::Frame;
 
-/// A new segment is started beyond this size. About this much stays on disk after the log is
+/// The size beyond which a new segment is started. About this much stays on disk after the log is
 /// purged.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
-/// Bytes that are preallocated at a time.
+/// The number of bytes preallocated at a time.
 const ROOM_BYTES: u64 = 1024 * 1024;
 
 /// If an old segment has at most this many live bytes, they are copied so that it can be removed.
@@ -49,18 +49,18 @@ const COPIED_BYTES_MAX: usize = 256 * 1024;
 
 const SUFFIX: &str = ".segment";
 
-/// Opened segments.
+/// A [`Backend`] that stores batches in append-only segment files.
 pub struct Segments {
     directory: PathBuf,
-    /// Locked while this is open. `None` once it is closed.
+    /// The directory handle that holds the lock. `None` after closing.
     owner: Option<File>,
-    /// Never empty, the newest last.
+    /// The open segments, oldest first. Never empty.
     segments: VecDeque<Segment>,
     places: BTreeMap<Vec<u8>, ValueLocation>,
-    /// Number of the next frame.
+    /// The sequence number of the next frame.
     sequence: u64,
     synchronised: bool,
-    /// A power cut left something behind the last whole frame.
+    /// Whether a torn write left bytes after the last complete frame.
     torn: bool,
 }
 
@@ -68,15 +68,15 @@ struct Segment {
     number: u64,
     path: PathBuf,
     file: File,
-    /// Where the next frame goes.
+    /// The offset of the next frame.
     end: u64,
-    /// Length of the file.
+    /// The file length, including preallocated space.
     room: u64,
-    /// Bytes of the keys whose newest value lies here, and of those values.
+    /// The total size of the keys and values that are still live in this segment.
     live_bytes: usize,
 }
 
-/// Where a value lies.
+/// The location of a value on disk.
 #[derive(Clone, Copy)]
 struct ValueLocation {
     segment: u64,
@@ -85,10 +85,11 @@ struct ValueLocation {
 }
 
 impl Segments {
-    /// Opens the segments in `directory`, or makes the first one there.
+    /// Opens the segments in `directory`, creating the first one if there is none.
     ///
     /// # Errors
-    /// [`Error::Damaged`], [`Error::Io`], also if they are open already.
+    /// Returns [`Error::Damaged`] if a segment is missing or corrupt. Returns [`Error::Io`] on an
+    /// I/O error or if the directory is already open.
     pub fn open(directory: &Path) -> Result<Self, Error> {
         let owner = File::open(directory).map_err(Error::io("open", directory))?;
         owner.try_lock().map_err(|error| Error::io("lock", directory)(error.into()))?;
@@ -106,7 +107,7 @@ impl Segments {
         Ok(opened)
     }
 
-    /// Numbers of the segments that are there; none may be missing between two.
+    /// Returns the sorted numbers of the existing segments. Fails if there is a gap.
     fn numbers(&self) -> Result<Vec<u64>, Error> {
         let mut numbers = Vec::new();
         for entry in fs::read_dir(&self.directory).map_err(Error::io("list", &self.directory))? {
@@ -125,7 +126,7 @@ impl Segments {
         self.directory.join(format!("{number:08}{SUFFIX}"))
     }
 
-    /// Reads a segment. Only the last one may end in the middle of a frame, or before its first.
+    /// Loads and indexes a segment. Only the last segment may have a torn frame or header.
     fn load(&mut self, number: u64, is_last: bool) -> Result<(), Error> {
         let path = self.path(number);
         let file = OpenOptions::new().read(true).write(true).open(&path).map_err(Error::io("open", &path))?;
@@ -135,8 +136,8 @@ impl Segments {
             if !is_last {
                 return Err(broken("its beginning is not what was written"));
             }
-            // Power was lost while it was being created. If anything in it was acknowledged, the
-            // witness detects that.
+            // Power failed while the segment was being created. The high-water mark detects any
+            // loss of acknowledged data.
             return fs::remove_file(&path).map_err(Error::io("remove", &path));
         };
         // No real log gets this far, and counting further could overflow.
@@ -167,8 +168,7 @@ impl Segments {
         Ok(())
     }
 
-    /// Notes where the newest value of a key lies in the newest segment, or that the key is
-    /// removed.
+    /// Updates the index with a key's new location in the newest segment, or with its deletion.
     fn place(&mut self, key: &[u8], value: Option<(u64, usize)>) {
         let before = match value {
             Some((offset, bytes)) => {
@@ -195,7 +195,7 @@ impl Segments {
         self.segments.get_mut(usize::try_from(number.checked_sub(first)?).ok()?)
     }
 
-    /// Makes the segment of that number, durably, and writes to it from now on.
+    /// Durably creates the segment with this number and makes it the newest.
     fn add_segment(&mut self, number: u64) -> Result<(), Error> {
         let path = self.path(number);
         let mut options = OpenOptions::new();

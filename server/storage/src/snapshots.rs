@@ -1,15 +1,15 @@
-//! Snapshots: one file each, whole or not there, the newest two kept.
+//! Raft snapshot files. Each snapshot is written atomically to its own file, and the newest 2 are
+//! kept.
 //!
-//! Format 1 (2026-11, first release). All integers big-endian; the name carries the index so that a
-//! listing tells the order.
+//! Format 1 (2026-11, first release). All integers are big-endian. The file name contains the
+//! index, so that a directory listing is sorted.
 //!
 //! ```text
 //! snapshot-<index>.muster = "MUSTSNAP" format:u32 index:u64 meta-length:u32 state-length:u64 meta state sha256(all before)
 //! ```
 //!
-//! `meta` (Raft's log id and membership) and `state` are opaque here. The second newest is kept
-//! because a damaged newest is never served: with a log that reaches back to the older one, nothing
-//! is lost.
+//! `meta` (the Raft log ID and membership) and `state` are opaque here. The second newest snapshot
+//! is a fallback for a corrupt newest one. Nothing is lost as long as the log reaches back to it.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -22,14 +22,14 @@ use sha2::{Digest as _, Sha256};
 use super::Error;
 use super::directory::replace_file;
 
-/// The number of the format described in the header of this file.
+/// The version of the snapshot format described in the module documentation.
 pub const FORMAT: u32 = 1;
 
-/// Snapshots that are kept.
+/// The number of snapshots to retain.
 pub const KEPT: usize = 2;
 
-/// The largest file that is read, in bytes. State is megabytes; the bound keeps a foreign file out
-/// of memory.
+/// The maximum size of a snapshot file, in bytes. The limit prevents an unrelated file from
+/// exhausting memory.
 pub const FILE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 const MAGIC: &[u8; 8] = b"MUSTSNAP";
@@ -38,31 +38,31 @@ const DIGEST_BYTES: usize = 32;
 const PREFIX: &str = "snapshot-";
 const SUFFIX: &str = ".muster";
 
-/// A snapshot as it was saved.
+/// A Raft snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// Index of the last log record it includes.
+    /// The index of the last log record that the snapshot includes.
     pub index: u64,
-    /// What Raft must know of it.
+    /// The opaque Raft metadata.
     pub meta: Vec<u8>,
-    /// The state.
+    /// The serialised state.
     pub state: Vec<u8>,
 }
 
-/// The snapshots of one server. Cheap to clone; calls block on the disk.
+/// The Raft snapshot store of one server. Cheap to clone. Its methods block on disk I/O.
 #[derive(Clone, Debug)]
 pub struct Snapshots {
     directory: PathBuf,
-    /// One is saved at a time: one that was built and one that a leader sent may have the same
-    /// name.
+    /// Serialises saves, because a local snapshot and one received from the leader may have the
+    /// same name.
     saving: Arc<Mutex<()>>,
 }
 
 impl Snapshots {
-    /// Opens the directory and removes what a crash left unfinished there.
+    /// Opens the directory and removes incomplete files left by a crash.
     ///
     /// # Errors
-    /// [`Error::Io`].
+    /// Returns [`Error::Io`] if the directory cannot be listed or a file cannot be removed.
     pub fn open(directory: PathBuf) -> Result<Self, Error> {
         let snapshots = Self { directory, saving: Arc::default() };
         for name in snapshots.names()? {
@@ -76,7 +76,7 @@ impl Snapshots {
     /// Saves a snapshot durably, then removes all but the newest [`KEPT`].
     ///
     /// # Errors
-    /// [`Error::Io`], [`Error::TooLarge`] above [`FILE_BYTES_MAX`].
+    /// Returns [`Error::TooLarge`] if the snapshot exceeds [`FILE_BYTES_MAX`], or [`Error::Io`].
     pub fn save(&self, snapshot: &Snapshot) -> Result<(), Error> {
         let bytes = render(snapshot)?;
         let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
@@ -87,12 +87,12 @@ impl Snapshots {
         Ok(())
     }
 
-    /// The newest intact snapshot that covers the purged part of the log. Damaged snapshots are
-    /// logged and skipped.
+    /// Returns the newest intact snapshot that covers the purged part of the log. Corrupt snapshots
+    /// are logged and skipped.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if records after the best snapshot were purged, so that state cannot be
-    /// rebuilt; [`Error::Io`].
+    /// Returns [`Error::Damaged`] if no intact snapshot covers the purged records, or
+    /// [`Error::Io`].
     pub fn newest(&self, purged: Option<u64>) -> Result<Option<Snapshot>, Error> {
         let mut reason = "there is none".to_owned();
         for index in self.indices()?.into_iter().rev() {
@@ -119,11 +119,11 @@ impl Snapshots {
         }
     }
 
-    /// Index of the older kept snapshot. The log must reach back to it, so that it can replace the
-    /// newest.
+    /// Returns the index of the older retained snapshot. The log must reach back to it, so that it
+    /// can replace the newest.
     ///
     /// # Errors
-    /// [`Error::Io`].
+    /// Returns [`Error::Io`] if the directory cannot be listed.
     pub fn fallback(&self) -> Result<Option<u64>, Error> {
         let indices = self.indices()?;
         Ok(indices.len().checked_sub(KEPT).and_then(|oldest| indices.get(oldest)).copied())

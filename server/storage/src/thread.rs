@@ -1,4 +1,4 @@
-//! The thread that keeps the log, and its end.
+//! The storage thread's handle, and the abort after a disk error.
 
 use std::future::Future;
 use std::thread::JoinHandle;
@@ -8,7 +8,7 @@ use muster_common::errors::in_one_line;
 use super::Error;
 use crate::process::{self, EndOnPanic};
 
-/// The thread itself; the owner joins it at the end.
+/// The join handle of the storage thread. Its owner must join it at shutdown.
 #[must_use]
 pub struct StoreThread(Option<JoinHandle<()>>);
 
@@ -22,7 +22,7 @@ impl StoreThread {
         thread.map(|thread| Self(Some(thread))).map_err(Error::Thread)
     }
 
-    /// A simulated server has a task instead.
+    /// Spawns the storage loop as a task of a simulated process instead of as a thread.
     pub(super) fn simulate(run: impl Future<Output = ()> + Send + 'static) -> Self {
         process::spawn(async move {
             let _guard = EndOnPanic("the storage thread");
@@ -34,13 +34,13 @@ impl StoreThread {
     /// Waits until all handles are dropped, the queue is drained and the log is closed. In a
     /// simulation it returns at once.
     pub fn join(self) {
-        // The thread cannot panic without ending the process.
+        // A panic on the thread aborts the process, so the join cannot fail.
         let _ = self.0.map(JoinHandle::join);
     }
 }
 
-/// Ends the process, because nothing may be acknowledged after a disk error. `what` names the data
-/// for the message, such as "the log".
+/// Aborts the process, because nothing may be acknowledged after a disk error. `what` names the
+/// data for the message, such as "the log".
 pub fn end(what: &str, error: &Error) -> ! {
     process::end(&format!("{what} cannot be kept safely: {}", in_one_line(error)))
 }

@@ -1,9 +1,10 @@
-//! A batch number kept outside the log, to detect that the log has lost its tail.
+//! The log's high-water mark: a batch number stored outside the log, to detect that the log has
+//! lost its tail.
 //!
 //! Corruption at the end of the last segment looks like a torn write, and is dropped. To tell the
-//! two apart, each batch has a number, which is also written here after the sync and before the
-//! acknowledgement. This file is not fsynced: after a power cut it may be behind the log, which is
-//! harmless, but never ahead. If the log is behind this file, it has lost acknowledged data.
+//! two apart, each batch's number is also written to this file, after the sync and before the
+//! acknowledgement. The file is not fsynced. After a power failure it may be behind the log, which
+//! is harmless, but it is never ahead. A log that is behind this file has lost acknowledged data.
 //!
 //! ```text
 //! WITNESS = "MUSTWITN" number:u64be sha256(all before)
@@ -21,18 +22,18 @@ use super::directory::replace_file;
 const MAGIC: &[u8; 8] = b"MUSTWITN";
 const BYTES: usize = 8 + 8 + 32;
 
-/// The file, open for the storage thread.
+/// The open high-water mark file, which the storage thread updates.
 pub struct Witness {
     path: PathBuf,
     file: File,
 }
 
 impl Witness {
-    /// Opens the witness at `path` and compares it with `number`, the log's last batch. A missing
-    /// or corrupt witness proves nothing and is recreated; corruption is logged as an error.
+    /// Opens the file at `path` and compares it with `number`, the log's last batch. A missing or
+    /// corrupt file is recreated, and corruption is logged as an error.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if the log is behind, [`Error::Io`].
+    /// Returns [`Error::Damaged`] if the log is behind the high-water mark, or [`Error::Io`].
     pub fn open(path: PathBuf, number: u64) -> Result<Self, Error> {
         match read(&path)? {
             Some(witnessed) if witnessed > number => {
@@ -51,11 +52,10 @@ impl Witness {
         Ok(Self { path, file })
     }
 
-    /// Notes that the batch of this number is durable; call it between the sync and the
-    /// acknowledgement.
+    /// Records that batch `number` is durable. Call it between the sync and the acknowledgement.
     ///
     /// # Errors
-    /// [`Error::Io`].
+    /// Returns [`Error::Io`] if the write fails.
     pub fn note(&self, number: u64) -> Result<(), Error> {
         self.file.write_all_at(&render(number), 0).map_err(Error::io("write", &self.path))
     }
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_is_behind_is_refused_and_one_that_is_ahead_is_not() {
+    fn log_behind_high_water_mark_is_rejected() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("WITNESS");
         opened(&path, 3).unwrap().note(7).unwrap();
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_witness_is_made_anew_and_counts_again() {
+    fn corrupt_high_water_mark_is_recreated() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("WITNESS");
         for damage in 0..BYTES {
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_bytes_never_change() {
+    fn high_water_mark_encoding_is_stable() {
         let digest = "cc6eb28146fb10b73ee75a0196994644506026911498656c7b91c1e8a056a032";
         assert_eq!(hex::encode(render(0x0102)), format!("4d5553545749544e0000000000000102{digest}"));
     }

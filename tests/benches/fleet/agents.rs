@@ -1,4 +1,4 @@
-//! Agents as the server sees them: each with a key, a certificate and a connection of its own.
+//! Simulated agents, each with its own key, certificate and connection.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -28,10 +28,10 @@ use tonic::transport::Channel;
 
 use crate::system::{CHANGE_BYTES, Watcher, round_mark};
 
-/// Machines that enrol at the same time.
+/// Maximum number of concurrent enrolments.
 const ENROLLING: usize = 64;
 
-/// A machine that was admitted.
+/// The credentials of an enrolled machine.
 pub(crate) struct Identity {
     machine: Applicant,
     certified: Certified,
@@ -44,7 +44,7 @@ impl Identity {
     }
 }
 
-/// Enrols machines honestly with one token; in the order of their numbers.
+/// Enrols `count` machines with a shared token and returns their identities in index order.
 pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identity>> {
     if count == 0 {
         return Ok(Vec::new());
@@ -74,16 +74,16 @@ pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identi
     Ok(identities.into_iter().map(|(_, identity)| identity).collect())
 }
 
-/// An attached agent.
+/// A simulated agent with an open stream to a server.
 pub(crate) struct Agent {
-    // Dropping it would end the stream.
+    // Dropping the sender would close the stream.
     _says: mpsc::Sender<AgentMessage>,
     heard: Streaming<ServerMessage>,
 }
 
 impl Agent {
-    /// All that a machine needs to attach to the node listener at `address`; it attaches once
-    /// awaited. It comes from this host's usual address, unless `from` is another.
+    /// Returns a future that connects an agent to the node listener at `address`. `from` overrides
+    /// the source address.
     pub(crate) fn prepared(
         address: &str,
         identity: &Identity,
@@ -91,9 +91,9 @@ impl Agent {
     ) -> Result<impl Future<Output = Result<Self>> + Send + 'static + use<>> {
         let (url, to) = (address.parse()?, address.parse()?);
         let Identity { machine, certified, issued } = identity;
-        // What an agent trusts once it has enrolled.
+        // An enrolled agent trusts the fleet's root CA.
         let root = Anchor::Root(CertificateDer::from(issued.fleet_root.clone()));
-        // And what it shows: its leaf.
+        // A real agent presents only its leaf certificate.
         let mut shown = certified.tls();
         shown.chain.truncate(1);
         let config = Arc::new(client_config(root, Some(&issued.fleet), Some(shown))?);

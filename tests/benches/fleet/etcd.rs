@@ -1,4 +1,4 @@
-//! Three members of etcd from the machine's own packages, and their clients.
+//! A three-member etcd cluster that runs the host's `etcd` binary, and clients for it.
 
 mod tls;
 mod wire;
@@ -23,15 +23,15 @@ use tonic::transport::Channel;
 use crate::system::{COMMAND_BYTES, System, Watcher, Writer, change_text, round_mark};
 use wire::{PutRequest, WatchCreateRequest, WatchRequest, WatchResponse, watch_request};
 
-/// As many as the smallest group that survives a loss has.
+/// Size of the smallest etcd cluster that tolerates the loss of a member.
 const MEMBERS: usize = 3;
-/// An empty group elects its leader within a few seconds.
+/// Timeout for a new etcd cluster to elect a leader, which normally takes a few seconds.
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
-/// A running group. Dropping it kills the members.
+/// A running etcd cluster. Dropping it kills the members.
 pub(crate) struct Etcd {
     members: Vec<Member>,
-    /// `host:port` for clients, the leader's first.
+    /// Client endpoints as `host:port`, with the leader first.
     endpoints: Vec<String>,
     client: Arc<ClientConfig>,
 }
@@ -40,14 +40,14 @@ struct Member(Child);
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
 impl Etcd {
-    /// The version on this machine, or nothing where there is none.
+    /// Returns the version of the installed etcd, or `None` if etcd is not installed.
     pub(crate) fn installed() -> Result<Option<String>> {
         let output = match Command::new("etcd").arg("--version").output() {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
@@ -59,7 +59,7 @@ impl Etcd {
         Ok(Some(format!("etcd {version}")))
     }
 
-    /// Starts the members with their data below `home`.
+    /// Starts the etcd members with their data directories under `home`.
     pub(crate) fn start(home: &Path) -> Result<Self> {
         let tls = tls::make(&home.join("tls"))?;
         let ports = free_ports(2 * MEMBERS)?;
@@ -72,7 +72,8 @@ impl Etcd {
                 (format!("https://127.0.0.1:{}", clients[number]), format!("https://127.0.0.1:{}", peers[number]));
             let log = std::fs::File::create(home.join(format!("m{number}.log")))?;
             let mut command = Command::new("etcd");
-            // No `ETCD_…` of the caller may count. Without PATH, only /usr/bin would be searched.
+            // Ignore the caller's `ETCD_*` variables. Keep PATH, or only /usr/bin would be
+            // searched.
             command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
             command.args(["--name", &format!("m{number}"), "--logger", "zap", "--log-level", "warn"]);
             command.arg("--data-dir").arg(home.join(format!("m{number}")));
@@ -92,7 +93,7 @@ impl Etcd {
         Ok(Self { members, endpoints, client: tls.client })
     }
 
-    /// Waits until the group takes writes, and finds out who leads.
+    /// Waits until etcd accepts writes, and moves the leader's endpoint to the front.
     pub(crate) async fn ready(&mut self) -> Result<()> {
         let leader = eventually_async("etcd's leader", READY_WITHIN, async || {
             for (number, endpoint) in self.endpoints.iter().enumerate() {
@@ -123,7 +124,7 @@ async fn dial(endpoint: String, client: Arc<ClientConfig>) -> Result<Channel> {
     Ok(connect(&endpoint, ServerName::try_from("127.0.0.1")?, client).await?)
 }
 
-/// Ports that nobody listens on now.
+/// Returns `count` TCP ports that are currently unused.
 fn free_ports(count: usize) -> Result<Vec<u16>> {
     let held: Vec<TcpListener> =
         (0..count).map(|_| TcpListener::bind(("127.0.0.1", 0))).collect::<std::io::Result<_>>()?;
@@ -150,7 +151,7 @@ impl System for Etcd {
     }
 }
 
-/// Puts keys.
+/// An etcd client that writes keys.
 #[derive(Clone)]
 pub(crate) struct Put {
     channel: Channel,
@@ -183,9 +184,9 @@ impl Writer for Put {
     }
 }
 
-/// Watches one key.
+/// An etcd watch on a single key.
 pub(crate) struct Watch {
-    // Dropping it would end the stream.
+    // Dropping the sender would close the stream.
     _asks: mpsc::Sender<WatchRequest>,
     heard: Streaming<WatchResponse>,
 }

@@ -1,26 +1,27 @@
-//! Muster and etcd side by side: the same clients, the same machine, the same run.
+//! Benchmarks Muster against etcd with the same clients, on the same machine, in the same run.
 //!
-//! `cargo bench -p muster-tests --bench fleet [-- --servers 3 --watchers 9000 --directory DIR]`.
-//! Three etcd members with TLS and client certificates and Muster's servers listen on loopback,
-//! write to the same disk with fsync on, and are loaded by this process, so what a client costs is
-//! paid by both. Three things are measured:
+//! Run with `cargo bench -p muster-tests --bench fleet [-- --servers 3 --watchers 9000 --directory
+//! DIR]`. Three etcd members (with mutual TLS) and the Muster servers listen on loopback and write
+//! to the same disk with fsync enabled. This process generates the load for both, so both bear the
+//! same client overhead. It measures:
 //!
-//! - durable commands with 512 bytes: a put here, `CreateToken` there, which also writes an event
-//!   and remembers the request, so that a retry is done once. With `--in-place --seconds 60` each
-//!   client overwrites one key, or locks and unlocks one node, so that both sides take snapshots
-//!   and compact their logs meanwhile;
-//! - attaching watchers: a TLS connection with a client certificate and one stream each, attached
-//!   once it heard its first message: "created" here; there the agent's identity is confirmed and
-//!   its hello recorded in the log before the first instruction comes;
-//! - one change of 2 KiB for each watcher: a put of the key that it watches, `LockNode` with a
-//!   reason that becomes its instruction.
+//! - Durable 512-byte writes: a put for etcd, `CreateToken` for Muster. `CreateToken` also records
+//!   an event and the request ID that makes retries idempotent. With `--in-place --seconds 60`,
+//!   each client overwrites one key, or locks and unlocks one node, so that both systems take
+//!   snapshots and compact their logs during the run.
+//! - Connecting watchers: each opens a mutual TLS connection with one stream, and counts as
+//!   attached on its first message. For etcd that is the "created" response. Muster first confirms
+//!   the agent's identity and commits its hello to the log, then sends the first instruction.
+//! - Delivering one 2 KiB change to each watcher: a put of the watched key for etcd. For Muster it
+//!   is `LockNode`, whose reason becomes part of the agent's instruction.
 //!
-//! At the end, agents attach to Muster's leader, which is killed, and then to the other servers.
+//! Finally, agents connect to the Muster leader, the leader is killed, and they reconnect to the
+//! other servers.
 //!
-//! With `--pages 10 --watchers 10000 --seconds 20` it measures `muster dashboard --web` instead.
+//! With `--pages 10 --watchers 10000 --seconds 20`, it measures `muster dashboard --web` instead.
 //!
-//! Rows are measured in turns, and the middle one of the rounds is printed. "CPU" is what the
-//! servers' processes used: unlike the rates it hardly depends on what else the machine does.
+//! The two systems are measured alternately, and the median round is printed. "CPU" is the CPU time
+//! of the server processes. Unlike the rates, it barely depends on other load on the machine.
 
 mod agents;
 mod etcd;
@@ -42,53 +43,54 @@ use crate::muster::Muster;
 use crate::rows::{Agents, CLIENTS, Commands, Leave, agents, commands};
 use crate::table::Table;
 
-/// Commands in all rounds of one row: a fleet keeps 50,000 enrolment tokens.
+/// Maximum number of commands across all rounds of one measurement. A fleet stores at most 50,000
+/// enrolment tokens.
 const COMMANDS_MAX: usize = 48_000;
-/// No run takes longer: what hangs is ended, and everything that was started with it.
+/// Timeout for the whole benchmark. On expiry, all child processes are terminated.
 const RUN_MAX: Duration = Duration::from_secs(30 * 60);
 
-/// Measures Muster beside etcd.
+/// Benchmark Muster against etcd
 #[derive(Debug, Parser)]
 struct Args {
-    /// Servers of Muster
+    /// Number of Muster servers
     #[arg(long, default_value_t = 3)]
     servers: usize,
-    /// Watchers, each with a connection of its own
+    /// Number of watchers, each with its own connection
     #[arg(long, default_value_t = 9000)]
     watchers: usize,
-    /// How often each row is measured; the middle one counts
+    /// Number of rounds per measurement; the median is reported
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Clients that wait for an answer each before they send the next command; a row each
+    /// Client counts to measure; each client has one command in flight
     #[arg(long, value_delimiter = ',', default_values_t = CLIENTS)]
     clients: Vec<usize>,
-    /// Seconds of load in one row of commands
+    /// Duration of each command measurement, in seconds
     #[arg(long, default_value_t = 3)]
     seconds: u64,
-    /// Let commands change the same things again and again, so that a row can last minutes, with
-    /// snapshots in it
+    /// Overwrite the same objects, so that a run can be long enough for snapshots
     #[arg(long)]
     in_place: bool,
-    /// The disk that is measured
+    /// Directory on the disk to measure
     #[arg(long)]
     directory: Option<PathBuf>,
-    /// Leave etcd out
+    /// Skip the etcd measurements
     #[arg(long)]
     without_etcd: bool,
-    /// Leave the commands out
+    /// Skip the command measurements
     #[arg(long)]
     without_commands: bool,
-    /// Leave the watchers out
+    /// Skip the watcher measurements
     #[arg(long)]
     without_watchers: bool,
-    /// Kill no server
+    /// Skip the failover measurement
     #[arg(long)]
     without_fail_over: bool,
-    /// Measure so many pages of `muster dashboard --web` instead, of a fleet with as many machines
-    /// as there would be watchers
+    /// Measure `muster dashboard --web` instead, with this many open pages
+    ///
+    /// `--watchers` sets the number of machines in the fleet.
     #[arg(long)]
     pages: Option<usize>,
-    /// Given by cargo
+    /// Ignored flag that Cargo passes
     #[arg(long, hide = true)]
     bench: bool,
 }
@@ -125,7 +127,8 @@ async fn measure(args: &Args, home: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Both take turns, with new servers in each round: an agent attaches for the first time only once.
+/// Runs the watcher benchmark on etcd and Muster alternately. Each round uses new servers, because
+/// an agent's first attach cannot be repeated.
 async fn measure_agents(args: &Args, home: &Path, beside: bool) -> Result<()> {
     let (mut theirs, mut ours) = (Vec::new(), Vec::new());
     for round in 1..=args.rounds {
@@ -147,8 +150,8 @@ async fn measure_agents(args: &Args, home: &Path, beside: bool) -> Result<()> {
     Ok(())
 }
 
-/// Both are there at the same time and take turns, so that what else the machine does harms them
-/// alike.
+/// Runs the command benchmark. etcd and Muster stay running and are measured alternately, so that
+/// background load affects both equally.
 async fn measure_commands(args: &Args, home: &Path, beside: bool, clients: usize) -> Result<()> {
     let mut other = beside.then(|| Etcd::start(home)).transpose()?;
     if let Some(etcd) = &mut other {

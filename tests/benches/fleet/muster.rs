@@ -1,4 +1,4 @@
-//! Muster's servers, their operators and their agents.
+//! The benchmark adapter for Muster: servers, admin clients and agents.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -20,27 +20,28 @@ use crate::agents::{Agent, Identity, enrol};
 use crate::rows::{ATTACHING, FailOver, attach, prepare};
 use crate::system::{COMMAND_BYTES, System, Writer, change_text, cpu};
 
-/// Agents that are connecting at the same time after a fail-over.
+/// Maximum number of agents that reconnect concurrently after a failover.
 const RETURNING: usize = 1024;
-/// Agents that one server takes from one address.
+/// Maximum number of agents that a server accepts from one source address.
 const FROM_ONE_ADDRESS_MAX: usize = 8_000;
-/// Life of the tokens that commands make.
+/// Lifetime of the tokens that the benchmark creates.
 const TTL: Duration = Duration::from_secs(3600);
 
-/// A running fleet with admitted machines.
+/// A running fleet with enrolled machines.
 pub(crate) struct Muster {
     fleet: Fleet,
-    /// Where servers listen, the leader first.
+    /// Server addresses, with the leader first.
     addresses: Vec<Ipv4Addr>,
     operator: Arc<ClientConfig>,
     machines: Vec<Identity>,
     nodes: Arc<[String]>,
-    /// Tells commands of all writers apart, over all rows.
+    /// Counter shared by all writers and measurements, to keep request IDs unique.
     next: Arc<AtomicU64>,
 }
 
 impl Muster {
-    /// A fleet of so many servers that has admitted `machines` workers, none of which is attached.
+    /// Starts a fleet of `servers` servers and enrols `machines` workers, without connecting their
+    /// agents.
     pub(crate) async fn founded(servers: usize, settings: &ServerSettings, machines: usize) -> Result<Self> {
         let fleet = Arc::new(Fleet::with(servers, settings)?);
         let founder = &fleet.servers[0];
@@ -57,12 +58,13 @@ impl Muster {
         Ok(Self { fleet, addresses, operator, machines, nodes, next: Arc::default() })
     }
 
-    /// The server that was there first.
+    /// Returns the server that initialized the fleet.
     pub(crate) fn founder(&self) -> &Server {
         &self.fleet.servers[0]
     }
 
-    /// Attaches so many agents to the leader and kills it. Each gets one try at another server.
+    /// Connects `count` agents to the leader, kills the leader, and measures their reconnection to
+    /// the other servers. Agents do not retry.
     pub(crate) async fn fail_over(&mut self, count: usize) -> Result<FailOver> {
         let leader = self.fleet.leader()?;
         let address = self.fleet.servers[leader].address();
@@ -82,7 +84,7 @@ impl Muster {
         Ok(FailOver { took: back.ended - began, servers_cpu, agents_cpu })
     }
 
-    /// Ends it in order, which also shows that it has survived the load.
+    /// Shuts down all servers gracefully, which also verifies that they survived the load.
     pub(crate) fn stop(mut self) -> Result<()> {
         self.fleet.servers.iter_mut().try_for_each(Server::stop)
     }
@@ -92,7 +94,8 @@ impl Muster {
     }
 }
 
-/// What enrolments left behind in an allocator must not be taken for room for agents.
+/// Restarts all servers, so that memory freed after the enrolments does not hide the memory cost of
+/// agents.
 fn restart(fleet: &mut Fleet) -> Result<()> {
     fleet.servers.iter_mut().try_for_each(Server::stop)?;
     fleet.servers.iter_mut().try_for_each(Server::start)?;
@@ -104,7 +107,8 @@ impl System for Muster {
     type Watcher = Agent;
 
     async fn writer(&self, number: usize) -> Result<Operator> {
-        // Not as an agent connects: the command line compresses headers, and so does etcd's client.
+        // Connect like the CLI rather than like an agent: the CLI and etcd's client both compress
+        // headers.
         let address = self.url(number, Listener::Operators);
         let channel = Box::pin(connect(&address, "muster".try_into()?, self.operator.clone())).await?;
         let client = AdminServiceClient::new(channel);
@@ -123,7 +127,7 @@ impl System for Muster {
     }
 }
 
-/// An operator's connection.
+/// A user's connection to the admin API.
 #[derive(Clone)]
 pub(crate) struct Operator {
     client: AdminServiceClient<Channel>,

@@ -1,4 +1,4 @@
-//! What the fleet's pages cost while machines change, and how soon somebody sees it.
+//! Measures the web dashboard's server CPU cost and update latency while machines change.
 
 use std::time::{Duration, Instant};
 
@@ -11,15 +11,16 @@ use tokio::time::interval;
 use crate::muster::Muster;
 use crate::system::{System, Writer, cpu, quiet};
 
-/// Changes a second.
+/// Number of machine updates per second.
 const CHANGES: u64 = 100;
-/// Machines that change in turn.
+/// Number of machines that are updated in rotation.
 const CHANGING: usize = 50;
 
-/// Opens so many pages of a fleet with `machines`, and prints what they take.
+/// Opens `pages` dashboard pages for a fleet of `machines` machines, and prints their latency and
+/// server CPU usage.
 pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seconds: u64) -> Result<()> {
     let server = muster.founder();
-    // The first time is dearer than all others.
+    // Warm up: the first run costs more than later ones.
     load(muster, seconds).await?;
     let before = load(muster, seconds).await?;
     let browser = Browser::start(server.home()).await?;
@@ -54,8 +55,8 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     }
     let with = load(muster, seconds).await?;
     browser.close().await?;
-    // The same without a browser that takes the cores from the servers: what pages show is sent
-    // once, to the command that serves them.
+    // Repeat without the browser competing for cores. The servers' work is the same, because they
+    // send each update once, to the dashboard process.
     let alone = load(muster, seconds).await?;
     drop(dashboard);
     let after = load(muster, seconds).await?;
@@ -81,7 +82,7 @@ async fn sees(browser: &Browser, text: &str) -> Result<()> {
     .await
 }
 
-/// The servers' CPU while machines change, percent of a core.
+/// Updates machines for `seconds` and returns the servers' CPU usage as a percentage of one core.
 async fn load(muster: &Muster, seconds: u64) -> Result<f64> {
     let processes = muster.processes();
     quiet(&processes).await?;

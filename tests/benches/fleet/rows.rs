@@ -1,4 +1,4 @@
-//! The measurements, the same for each system.
+//! Measurements that run identically against etcd and Muster.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,70 +12,69 @@ use tokio::task::JoinSet;
 
 use crate::system::{System, Watcher, Writer, cpu, memory, quiet};
 
-/// Clients that wait for an answer each before they send the next command; a row each.
+/// Default client counts to measure. Each client has one command in flight.
 pub(crate) const CLIENTS: [usize; 3] = [1, 64, 1000];
-/// Connections of all writers together at most, as etcd's own benchmark is run; the rest share
-/// them.
+/// Maximum number of writer connections, as in etcd's own benchmark. Additional clients share them.
 const CONNECTIONS_MAX: usize = 99;
-/// Writers that deliver changes.
+/// Number of concurrent clients that write changes for the watchers.
 const DELIVERING: usize = 999;
-/// Watchers that are connecting at the same time.
+/// Maximum number of watchers that connect concurrently.
 pub(crate) const ATTACHING: usize = 128;
-/// Changes for each watcher in one round; the middle one counts.
+/// Number of changes delivered to each watcher per round. The median is reported.
 const DELIVERIES: usize = 3;
-/// How long a round of changes may take.
+/// Timeout for delivering one change to every watcher.
 const ROUND_MAX: Duration = Duration::from_secs(180);
 
-/// Durable commands with some number of clients.
+/// Throughput, latency and CPU cost of durable commands.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Commands {
     pub(crate) per_second: f64,
     pub(crate) p50: Duration,
     pub(crate) p99: Duration,
-    /// CPU of the servers for each command.
+    /// Server CPU time per command.
     pub(crate) cpu: Duration,
 }
 
-/// How watchers came and were told.
+/// Results of the watcher benchmark: connection, memory and delivery costs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Agents {
-    /// First attachment of all.
+    /// Results for the watchers' first connection.
     pub(crate) attach: Attach,
-    /// Attachment of all once more, as after the loss of a server.
+    /// Results for reconnecting all watchers, as after the loss of a server.
     pub(crate) again: Attach,
-    /// Bytes by which the servers' memory grew for each. The first watchers get memory that the
-    /// allocator had free, so this changes from run to run.
+    /// Growth of server memory per watcher, in bytes. It varies between runs, because the first
+    /// watchers reuse the allocator's free memory.
     pub(crate) memory: f64,
-    /// The same for the second half of the watchers alone: what one more costs.
+    /// Growth of server memory per watcher for the second half of the watchers, in bytes.
     pub(crate) marginal_memory: f64,
     pub(crate) delivery: Commands,
 }
 
-/// Attachments.
+/// Results of connecting a set of watchers.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attach {
     pub(crate) per_second: f64,
-    /// CPU of the servers for each, with what they do after their last answer.
+    /// Server CPU time per watcher, including background work after the last response.
     pub(crate) cpu: Duration,
-    /// When the last one was attached.
+    /// Time at which the last watcher was connected.
     pub(crate) ended: Instant,
-    /// Bytes of the servers' memory when half of them had attached.
+    /// Resident server memory, in bytes, when half of the watchers were connected.
     memory_at_half: u64,
 }
 
-/// How the agents of a killed leader came back.
+/// Results of reconnecting the agents of a killed leader.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FailOver {
-    /// From the kill until all had an instruction from another server.
+    /// Time from the kill until every agent had received an instruction from another server.
     pub(crate) took: Duration,
-    /// CPU of the servers that were left, for all agents.
+    /// Total CPU time of the surviving servers.
     pub(crate) servers_cpu: Duration,
-    /// CPU of all agents. In a fleet each has a machine of its own.
+    /// Total CPU time of the agents. In a real fleet, each agent runs on its own machine.
     pub(crate) agents_cpu: Duration,
 }
 
 impl Agents {
-    /// For each row, the round in the middle.
+    /// Returns the median of each metric across `rounds`.
     pub(crate) fn median(rounds: &[Self]) -> Option<Self> {
         let attach = |row: fn(&Self) -> Attach| median(rounds.iter().map(row).collect(), |round| round.per_second);
         let memory = |row: fn(&Self) -> f64| median(rounds.iter().map(row).collect(), |bytes| *bytes);
@@ -97,7 +96,7 @@ impl Commands {
         Self { per_second, p50: percentile(&waits, 0.5), p99: percentile(&waits, 0.99), cpu }
     }
 
-    /// The round in the middle by rate.
+    /// Returns the round with the median throughput.
     pub(crate) fn median(rounds: Vec<Self>) -> Option<Self> {
         median(rounds, |round| round.per_second)
     }
@@ -108,16 +107,16 @@ fn median<T: Copy>(mut rounds: Vec<T>, by: impl Fn(&T) -> f64) -> Option<T> {
     rounds.get(rounds.len() / 2).copied()
 }
 
-/// What commands leave behind.
+/// The effect of benchmark commands on the size of the stored state.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Leave {
-    /// Something new each, and there is room for so many in one round.
+    /// Each command creates a new object, up to this many per round.
     More(usize),
-    /// The same things in other states, for as long as one likes.
+    /// Commands overwrite the same objects, so a round can last indefinitely.
     TheSame,
 }
 
-/// Sends commands from `clients` clients for some seconds.
+/// Sends commands from `clients` concurrent clients for `seconds` and returns the results.
 pub(crate) async fn commands(system: &impl System, clients: usize, seconds: u64, leave: Leave) -> Result<Commands> {
     let writers = writers(system, clients).await?;
     quiet(&system.processes()).await?;
@@ -158,8 +157,8 @@ async fn writers<S: System>(system: &S, clients: usize) -> Result<Vec<S::Writer>
     Ok(writers)
 }
 
-/// One round on new servers: attaches watchers, tells each of them something, and lets them come
-/// back.
+/// Runs one round of the watcher benchmark on new servers: connects `count` watchers, delivers
+/// changes to each, then reconnects them.
 pub(crate) async fn agents<S: System>(system: &S, count: usize) -> Result<Agents> {
     let servers = system.processes();
     quiet(&servers).await?;
@@ -181,16 +180,16 @@ pub(crate) async fn agents<S: System>(system: &S, count: usize) -> Result<Agents
     Ok(Agents { attach: first, again, memory, marginal_memory, delivery })
 }
 
-/// Watchers that attach once they are awaited.
+/// Returns `count` futures that each connect one watcher.
 pub(crate) fn prepare<S: System>(system: &S, count: usize) -> Result<Vec<Attaching<S::Watcher>>> {
     (0..count).map(|number| Ok(Box::pin(system.attach(number)?) as Attaching<_>)).collect()
 }
 
-/// A watcher that has not begun to attach.
+/// A future that connects a watcher.
 pub(crate) type Attaching<W> = Pin<Box<dyn Future<Output = Result<W>> + Send>>;
 
-/// Attaches watchers, so many at once, to the servers with these process ids. Waits until those
-/// are quiet.
+/// Connects the watchers, `at_once` at a time, and waits until the server processes with the PIDs
+/// in `servers` are idle.
 pub(crate) async fn attach<W: Watcher>(
     servers: &[u32],
     prepared: Vec<Attaching<W>>,
@@ -229,8 +228,8 @@ pub(crate) async fn attach<W: Watcher>(
     Ok((watchers.into_iter().map(|(_, watcher)| watcher).collect(), attach))
 }
 
-/// Changes something for each watcher and waits until all have heard of it. A wait is from before
-/// the change is asked for until the watcher has it.
+/// Writes one change per watcher and waits until all are delivered. Latency is measured from just
+/// before the write until the watcher receives the change.
 async fn deliver<S: System>(
     system: &S,
     writers: &[S::Writer],
@@ -277,8 +276,8 @@ async fn restore<W: Writer>(writers: &[W], count: usize) -> Result<()> {
     Ok(())
 }
 
-/// Does something for each number from zero on, by [`DELIVERING`] clients; gives the results in
-/// order.
+/// Runs `work` for each index in `0..count` on [`DELIVERING`] concurrent clients, and returns the
+/// results in index order.
 async fn in_turns<W, T, F, Fut>(writers: &[W], count: usize, work: F) -> Result<Vec<T>>
 where
     W: Writer,

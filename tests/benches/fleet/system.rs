@@ -1,77 +1,78 @@
-//! What the rows need of a system; nothing here knows which it is.
+//! The interface to a system under test, and helpers that measure its processes.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 
-/// Bytes that one durable command carries.
+/// Payload size of one durable command, in bytes.
 pub(crate) const COMMAND_BYTES: usize = 512;
-/// Bytes of a change that one watcher is told.
+/// Size of a change delivered to one watcher, in bytes.
 pub(crate) const CHANGE_BYTES: usize = 2048;
 
-/// What Linux counts CPU in, on every architecture that it shows to programs.
+/// Linux `USER_HZ`: the unit of the CPU times in `/proc`.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// A running system.
+/// A running system under test: etcd or Muster.
 pub(crate) trait System: Send + Sync {
-    /// A connection of clients that change something.
+    /// A client connection that writes.
     type Writer: Writer;
-    /// A client that waits for changes.
+    /// A client that watches for changes.
     type Watcher: Watcher;
 
-    /// A new connection for writers; they are spread over the servers, the first one is to the
+    /// Opens a writer connection. Connections are spread over the servers, and number 0 goes to the
     /// leader.
     fn writer(&self, number: usize) -> impl Future<Output = Result<Self::Writer>> + Send;
 
-    /// What a watcher needs to attach; made beforehand, so that it is not measured.
+    /// Returns a future that connects a watcher. Setup happens before the future is polled, so that
+    /// it is not measured.
     fn attach(&self, number: usize) -> Result<impl Future<Output = Result<Self::Watcher>> + Send + 'static>;
 
-    /// The servers' processes.
+    /// Returns the PIDs of the server processes.
     fn processes(&self) -> Vec<u32>;
 }
 
-/// Changes things. Clones share one connection.
+/// A client that writes to the system under test. Clones share one connection.
 pub(crate) trait Writer: Clone + Send + Sync + 'static {
-    /// Has one command of [`COMMAND_BYTES`] made durable.
+    /// Commits one command of [`COMMAND_BYTES`] that creates a new object.
     fn command(&self) -> impl Future<Output = Result<()>> + Send;
 
-    /// The same, but what it leaves takes the place of what its last turn left: for rows of
-    /// minutes. No two may use one number.
+    /// Commits one command that overwrites object `number`, so that long runs do not grow the
+    /// state. Each client must use a different `number`.
     fn replace(&self, number: usize, turn: usize) -> impl Future<Output = Result<()>> + Send;
 
-    /// Has [`CHANGE_BYTES`] told to a watcher; `round` tells one change from another.
+    /// Writes a change of [`CHANGE_BYTES`] for one watcher. `round` identifies the change.
     fn change(&self, watcher: usize, round: usize) -> impl Future<Output = Result<()>> + Send;
 
-    /// Makes the next change possible, where that needs anything.
+    /// Undoes the watcher's last change, if the system requires that before the next one.
     fn restore(&self, watcher: usize) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Waits for changes.
+/// A client that watches the system under test for changes.
 pub(crate) trait Watcher: Send + 'static {
-    /// Waits for the change of that round.
+    /// Waits until the change for `round` arrives.
     fn changed(&mut self, round: usize) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// The text of a change: its round, then filling.
+/// Returns the payload of a change: the round marker, padded to [`CHANGE_BYTES`].
 pub(crate) fn change_text(round: usize) -> String {
     format!("{:x<width$}", round_mark(round), width = CHANGE_BYTES)
 }
 
-/// How the text of a round's change begins.
+/// Returns the prefix that identifies the change for `round`.
 pub(crate) fn round_mark(round: usize) -> String {
     format!("round {round} ")
 }
 
-/// CPU that processes have used so far, in user and kernel mode.
+/// Returns the total user and kernel CPU time of `processes`.
 ///
 /// # Errors
-/// If one is gone.
+/// Fails if a process has exited.
 pub(crate) fn cpu(processes: &[u32]) -> Result<Duration> {
     let mut ticks = 0;
     for process in processes {
         let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).context("a server has ended")?;
-        // After the name in brackets: state is the third field, utime and stime are the fourteenth
-        // and fifteenth.
+        // After the parenthesized command name comes field 3 (state). utime and stime are fields 14
+        // and 15.
         let fields: Vec<&str> = stat.rsplit_once(')').context("no stat")?.1.split_whitespace().collect();
         let field = |at: usize| fields.get(at).and_then(|text| text.parse::<u64>().ok()).context("no CPU time");
         ticks += field(11)? + field(12)?;
@@ -79,10 +80,10 @@ pub(crate) fn cpu(processes: &[u32]) -> Result<Duration> {
     Ok(Duration::from_millis(ticks * 1000 / TICKS_PER_SECOND))
 }
 
-/// Resident memory of processes, bytes.
+/// Returns the total resident memory of `processes`, in bytes.
 ///
 /// # Errors
-/// If one is gone.
+/// Fails if a process has exited.
 pub(crate) fn memory(processes: &[u32]) -> Result<u64> {
     let mut bytes = 0;
     for process in processes {
@@ -93,11 +94,11 @@ pub(crate) fn memory(processes: &[u32]) -> Result<u64> {
     Ok(bytes)
 }
 
-/// Waits until the servers have nothing more to do: what they do after an answer must not be
-/// measured as part of the next row.
+/// Waits up to 60 s for the servers to become idle, so that their background work is not counted in
+/// the next measurement.
 ///
 /// # Errors
-/// If a server is gone.
+/// Fails if a server has exited.
 pub(crate) async fn quiet(processes: &[u32]) -> Result<()> {
     const LOOK: Duration = Duration::from_millis(500);
     const WITHIN: Duration = Duration::from_secs(60);
@@ -106,7 +107,7 @@ pub(crate) async fn quiet(processes: &[u32]) -> Result<()> {
     while began.elapsed() < WITHIN {
         tokio::time::sleep(LOOK).await;
         let now = cpu(processes)?;
-        // A tenth of a core: heartbeats and keep-alives of thousands of idle connections.
+        // Allow 10% of a core for the heartbeats and keep-alives of thousands of idle connections.
         if now.saturating_sub(before) < LOOK / 10 {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! What is printed.
+//! Formats the benchmark results as a table.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use crate::rows::{Agents, Attach, Commands, FailOver};
 
 const CPU: &str = "  CPU of the servers for each, µs";
 
-/// Rows, printed as they come: a run takes minutes.
+/// The results table. Rows are printed immediately, because a run takes minutes.
 pub(crate) struct Table;
 
 impl Table {
@@ -39,7 +39,8 @@ impl Table {
         self.row("  CPU of the agents, on the same cores, s", None, Some(agents_cpu.as_secs_f64()), 1, "");
     }
 
-    /// `goal` is that of the ratio of CPU.
+    /// Prints throughput, latency and CPU rows. `goal` is the target for the ratio of Muster's CPU
+    /// time to etcd's.
     fn waits(&self, what: &str, theirs: Option<Commands>, ours: Option<Commands>, goal: &str) {
         let rate = |commands: Commands| commands.per_second;
         self.row(what, theirs.map(rate), ours.map(rate), 0, "");

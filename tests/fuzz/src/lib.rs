@@ -1,7 +1,7 @@
-//! A target for each parser that meets bytes from outside. None may panic or hang. Its seeds are in
-//! `corpus/`, under its name.
+//! Fuzz targets for the parsers that handle untrusted input. No parser may panic or hang.
 //!
-//! Checksums are put right first: an attacker can do that, and a fuzzer can't.
+//! [`TARGETS`] lists each [`Target`] by name, and its seeds are in `corpus/<name>`. Targets add
+//! valid checksums to their input, because an attacker can compute them but a fuzzer cannot.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a target reports a failure")]
 
@@ -22,10 +22,10 @@ use muster_storage::{backend::Backend as _, record, segments::Segments};
 use muster_trust::{Peer, Pin, SpiffeId, TokenProof, statement::Purpose};
 use sha2::{Digest as _, Sha256};
 
-/// Reads bytes, and says whether they were taken.
+/// A fuzz target: parses the input and returns whether it was accepted.
 pub type Target = fn(&[u8]) -> bool;
 
-/// All targets by their names.
+/// All fuzz targets, by name.
 pub const TARGETS: [(&str, Target); 10] = [
     ("backup", backup),
     ("cluster-file", |bytes| cluster(&String::from_utf8_lossy(bytes))),
@@ -39,10 +39,11 @@ pub const TARGETS: [(&str, Target); 10] = [
     ("x509", x509),
 ];
 
-/// A day in 2027, on which the certificates among the seeds are good.
+/// A time in 2027 at which the seed certificates are valid.
 const NOW_MS: u64 = 1_800_000_000_000;
 
-/// An error is put into words, as it would be for a person.
+/// Converts a result to an `Option`, formatting any error so that its `Display` implementation is
+/// fuzzed too.
 fn taken<T>(outcome: Result<T, impl ToString>) -> Option<T> {
     outcome.map_err(|error| error.to_string()).ok()
 }
@@ -67,7 +68,7 @@ fn token(text: &str) -> bool {
         | taken(text.parse::<SpiffeId>()).is_some()
 }
 
-/// Files of a PKI, with a zero between two.
+/// Fuzzes PKI import. The input is a sequence of PEM files separated by NUL bytes.
 fn pem(bytes: &[u8]) -> bool {
     let names = [
         "ca.crt",
@@ -83,7 +84,7 @@ fn pem(bytes: &[u8]) -> bool {
     taken(pki::import(&files, NOW_MS)).is_some()
 }
 
-/// A certificate or a request for one, in DER.
+/// Fuzzes the parsers for DER certificates and certificate signing requests.
 fn x509(bytes: &[u8]) -> bool {
     let der = bytes.into();
     taken(pki::not_after_ms(&der));
@@ -101,7 +102,8 @@ fn kubeconfig(text: &str) -> bool {
     true
 }
 
-/// As a file, as it is sent, or as a file of kubeadm's.
+/// Fuzzes the cluster spec parsers: the cluster file, the JSON wire form and kubeadm configuration
+/// files.
 fn cluster(text: &str) -> bool {
     let read = if kubeadm_file::is_kubeadm_file(text) {
         taken(kubeadm_file::read(text)).map(|read| read.spec)
@@ -125,7 +127,7 @@ fn kernel(text: &str) -> bool {
     taken(Surroundings { kernel, ..Surroundings::default() }.check()).is_some()
 }
 
-/// As one field, and as the whole table.
+/// Fuzzes DMI parsing, using the input both as a single field and as the whole SMBIOS table.
 fn dmi(bytes: &[u8]) -> bool {
     let folder = tempfile::tempdir().unwrap();
     let (path, file) = (folder.path(), folder.path().join("product_uuid"));
@@ -141,7 +143,8 @@ fn dmi(bytes: &[u8]) -> bool {
     taken(around.check()).is_some() || facts.uuid.len() == 36
 }
 
-/// A file without its checksum, or what is sealed in one.
+/// Fuzzes backup parsing, using the input both as a backup file without its checksum and as
+/// decrypted contents.
 fn backup(bytes: &[u8]) -> bool {
     static KEY: LazyLock<BackupKey> = LazyLock::new(|| {
         let mut file = tempfile::NamedTempFile::new().unwrap();
@@ -153,7 +156,7 @@ fn backup(bytes: &[u8]) -> bool {
     opened.or_else(|| taken(Contents::parse(head, bytes))).map(|contents| contents.counts()).is_some()
 }
 
-/// The first byte says which layer of the log gets the rest.
+/// Fuzzes the Raft log decoders. The first byte selects the layer that parses the rest.
 fn log_record(bytes: &[u8]) -> bool {
     match bytes {
         [b'S', body @ ..] => segment(body),
@@ -170,7 +173,8 @@ fn log_record(bytes: &[u8]) -> bool {
     }
 }
 
-/// A segment with one frame of this body, and the same bytes again as a torn end.
+/// Fuzzes segment recovery with a file that holds `body` as a valid frame, followed by `body` again
+/// as a torn write.
 fn segment(body: &[u8]) -> bool {
     let Some(sequence) = body.get(..8) else { return false };
     let (header, crc) = ([b"MUSTSEGM", sequence].concat(), |bytes: &[u8]| crc32fast::hash(bytes).to_be_bytes());
@@ -193,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_seed_is_taken_unless_it_is_called_bad_and_none_panics_when_it_is_cut_short() {
+    fn seeds_parse_as_labelled_and_truncation_never_panics() {
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
         assert_eq!(fs::read_dir(&corpus).unwrap().count(), TARGETS.len());
         let mut wrong = Vec::new();

@@ -1,4 +1,5 @@
-//! libFuzzer on the target that `FUZZ_TARGET` names: one program for all, which is linked once.
+//! Runs libFuzzer on the target named by `FUZZ_TARGET`. All targets share this binary, so that it
+//! is linked only once.
 
 #![no_main]
 

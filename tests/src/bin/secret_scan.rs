@@ -1,7 +1,7 @@
-//! Looks for every secret of a stopped server in files where none may be.
+//! Scans files for leaks of the secrets stored by a stopped server.
 //!
-//! Exit codes: 0 nothing was found, 1 a secret was found, 2 there is no secret to look for (or
-//! wrong usage), 3 it could not look.
+//! Exit codes: 0 no leak, 1 a secret was found, 2 no secrets to search for (or a usage error), 3
+//! the scan failed.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -10,20 +10,20 @@ use anyhow::{Context as _, Result};
 use clap::Parser;
 use muster_tests::secrets::Inventory;
 
-/// Looks for every secret of a stopped server in files where none may be.
+/// Scan files for leaks of the secrets stored by a stopped server
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// The server's data directory; it is only read
+    /// The server's data directory (not modified)
     data_dir: PathBuf,
-    /// Its seal key file
+    /// The server's seal key file
     seal_key: PathBuf,
     /// Files and directories to search
     #[arg(required = true)]
     paths: Vec<PathBuf>,
-    /// The server's id
+    /// The server's ID
     #[arg(long, default_value_t = 1)]
     server_id: u64,
-    /// File with more secrets: a PEM private key, or one secret per line
+    /// File with additional secrets: a PEM private key, or one secret per line
     #[arg(long)]
     also: Vec<PathBuf>,
 }

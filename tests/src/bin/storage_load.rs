@@ -1,8 +1,9 @@
-//! A process to be killed: proposes serials through the real consensus on a real disk, and says
-//! which are acknowledged.
+//! Load generator for crash tests. It proposes serial numbers through the real Raft implementation
+//! on a real disk and reports each acknowledgement.
 //!
-//! `storage_load DIRECTORY` prints `have N` for each serial that is there after opening, `ready`,
-//! and then `ack N` for each that was acknowledged, until it is killed or standard input ends.
+//! `storage_load DIRECTORY` prints `have N` for each serial recovered at startup, then `ready`,
+//! then `ack N` for each acknowledged serial. It runs until it is killed or standard input is
+//! closed.
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
@@ -15,15 +16,16 @@ use muster_consensus::{Applied, Consensus, Machine, NoPeers, Options, Peer};
 use muster_state::Stamp;
 use serde::{Deserialize, Serialize};
 
-/// Proposals under way at once: enough that batches form.
+/// Number of concurrent proposals, high enough for batches to form.
 const WORKERS: usize = 24;
 
-/// Entries between snapshots: few, so that cuts fall into snapshots and purges too.
+/// Log entries between Raft snapshots. Kept low so that crashes also interrupt snapshots and log
+/// purges.
 const SNAPSHOT_EVERY: u64 = 40;
 
 const WITHIN: Duration = Duration::from_secs(30);
 
-/// The serials that were written.
+/// A state machine that records the serials written so far.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Ledger {
     serials: BTreeSet<u64>,
@@ -81,7 +83,8 @@ async fn main() -> Result<()> {
 async fn work(ledger: Consensus<Ledger>, next: Arc<AtomicU64>) {
     loop {
         let serial = next.fetch_add(1, Ordering::Relaxed);
-        // Mostly one value of the backend, often several, now and then an entry of its own.
+        // Vary the size: most proposals fit in one storage value, some span several, and a few fill
+        // a whole log entry.
         let padding = match serial % 97 {
             0 => 300_000,
             1..10 => 9_000,
@@ -96,7 +99,7 @@ async fn work(ledger: Consensus<Ledger>, next: Arc<AtomicU64>) {
     }
 }
 
-/// One line in one write, so that a kill never leaves half a line.
+/// Prints a line with a single write, so that a kill never leaves a partial line.
 fn say(line: &str) {
     let _ = std::io::stdout().lock().write_all(format!("{line}\n").as_bytes());
 }

@@ -1,12 +1,13 @@
-//! Chance that can be repeated.
+//! Reproducible random numbers.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Repeatable chance (splitmix64).
+/// A seeded pseudo-random number generator (SplitMix64).
 pub struct Chance(u64);
 
 impl Chance {
-    /// Seeded by `POWER_CUT_SEED`, else by the clock; says which seed it is.
+    /// Creates a generator seeded from `POWER_CUT_SEED`, or else from the clock, and prints the
+    /// seed.
     #[allow(clippy::new_without_default, reason = "a default would hide that it differs each time")]
     #[must_use]
     pub fn new() -> Self {
@@ -16,7 +17,7 @@ impl Chance {
         Self(seed)
     }
 
-    /// Any number.
+    /// Returns the next random number.
     #[allow(clippy::should_implement_trait, reason = "it never ends")]
     pub fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -26,12 +27,12 @@ impl Chance {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`, which is not zero.
+    /// Returns a random number in `0..end`. `end` must not be zero.
     pub fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
-    /// True half of the time.
+    /// Returns `true` with a probability of 50%.
     pub fn coin(&mut self) -> bool {
         self.next() & 1 == 1
     }

@@ -1,4 +1,4 @@
-//! What a disk can do beside losing power.
+//! Injectable disk faults.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -6,32 +6,32 @@ use std::time::Duration;
 
 use super::Variable;
 
-/// A fault of the disk of one process; synchronisations are fsync and fdatasync of files and
-/// directories, counted from 1.
+/// A disk fault for one process. A "sync" is an fsync or fdatasync of a file or directory, and
+/// syncs are numbered from 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The power goes at the synchronisation of this number instead.
+    /// The power fails instead of completing the sync with this number.
     CutAt(u64),
-    /// The synchronisation of this number fails with EIO, as on Linux: once for each handle of that
-    /// file.
+    /// The sync with this number fails with EIO. As on Linux, the error is reported once per open
+    /// handle of the file.
     FailAt(u64),
-    /// The same for the first synchronisation of a path that has this text in it.
+    /// The first sync of a path that contains this text fails with EIO.
     FailIn(&'static str),
-    /// After so many bytes were written the disk is full, for ever.
+    /// The disk becomes permanently full after this many bytes have been written.
     FullAt(u64),
-    /// Synchronisations take longer.
+    /// Syncs are delayed.
     Stall {
-        /// By so much.
+        /// The delay added to a sync.
         by: Duration,
-        /// Each of so many; 1 is each.
+        /// Only every nth sync is delayed; 1 delays all of them.
         every: u64,
-        /// Only while this file exists, if one is named.
+        /// If set, syncs are delayed only while this file exists.
         only_while: Option<PathBuf>,
     },
 }
 
 impl Fault {
-    /// What the shim reads.
+    /// Returns the environment variables that configure this fault in the preload shim.
     #[must_use]
     pub fn variables(&self) -> Vec<Variable> {
         let number = |number: u64| OsString::from(number.to_string());

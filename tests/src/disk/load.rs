@@ -1,5 +1,5 @@
-//! The program `storage_load`: proposes serials through the real consensus, and says which are
-//! acknowledged.
+//! Runs the `storage_load` binary, which proposes serial numbers through Raft and reports each
+//! acknowledgement.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -14,34 +14,34 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::Variable;
 
-/// How long one may live: one that hangs must fail its test, not hang it. Some take seconds on a
-/// busy machine.
+/// Maximum lifetime of the process, so that a hang fails the test. Some runs take seconds on a busy
+/// machine.
 const LIFE_MAX: Duration = Duration::from_secs(120);
 
-/// A running `storage_load`; killed when dropped, and when it lives too long.
+/// A running `storage_load` process. It is killed on drop or when it exceeds its maximum lifetime.
 pub struct Load {
     child: Child,
     lines: BufReader<ChildStdout>,
     _stdin: ChildStdin,
-    /// Dropped with it, which calls the watchdog off.
+    /// Dropping this sender cancels the watchdog thread.
     _leash: Sender<()>,
 }
 
-/// What to start, and on which disk.
+/// Parameters for starting a `storage_load` process.
 pub struct Setup<'a> {
-    /// The `storage_load` program.
+    /// Path of the `storage_load` binary.
     pub program: &'a Path,
-    /// Its data directory.
+    /// The process's data directory.
     pub disk: &'a Path,
-    /// What the shim is told; nothing for a plain disk.
+    /// Environment variables for the fault-injection shim. Empty for a normal disk.
     pub variables: Vec<Variable>,
 }
 
 impl Load {
-    /// Starts it.
+    /// Starts `storage_load` with a watchdog.
     ///
     /// # Errors
-    /// If it cannot be started.
+    /// Fails if the process cannot be spawned.
     pub fn start(setup: Setup<'_>) -> Result<Self> {
         let Setup { program, disk, variables } = setup;
         let mut command = Command::new(program);
@@ -60,10 +60,10 @@ impl Load {
         Ok(Self { child, lines, _stdin: stdin, _leash: leash })
     }
 
-    /// Its next line; none once it has ended.
+    /// Returns the next output line, or `None` once the process has exited.
     ///
     /// # Errors
-    /// If a serial was applied twice.
+    /// Fails on a read error or if a serial was applied twice.
     pub fn next_line(&mut self) -> Result<Option<String>> {
         let mut line = String::new();
         let bytes = self.lines.read_line(&mut line)?;
@@ -71,10 +71,10 @@ impl Load {
         Ok((bytes > 0).then(|| line.trim_end().to_owned()))
     }
 
-    /// The serials that were there when it had opened.
+    /// Reads the output up to `ready` and returns the serials recovered at startup.
     ///
     /// # Errors
-    /// If it ended instead.
+    /// Fails if the process exits before it is ready.
     pub fn read_until_ready(&mut self) -> Result<BTreeSet<u64>> {
         let mut there = BTreeSet::new();
         loop {
@@ -86,10 +86,10 @@ impl Load {
         }
     }
 
-    /// Lets it work until so many serials were acknowledged, and gives those.
+    /// Waits until `acks` serials are acknowledged and returns them.
     ///
     /// # Errors
-    /// If it ended by itself.
+    /// Fails if the process exits first.
     pub fn read_acks(&mut self, acks: u64) -> Result<BTreeSet<u64>> {
         let mut acknowledged = BTreeSet::new();
         while (acknowledged.len() as u64) < acks {
@@ -99,10 +99,10 @@ impl Load {
         Ok(acknowledged)
     }
 
-    /// Kills it, and gives the serials that were acknowledged and not read yet.
+    /// Kills the process and returns the acknowledged serials that were not read yet.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Fails if the process cannot be killed or its output cannot be read.
     pub fn kill(mut self) -> Result<BTreeSet<u64>> {
         self.child.kill()?;
         let mut acknowledged = BTreeSet::new();
@@ -112,10 +112,10 @@ impl Load {
         Ok(acknowledged)
     }
 
-    /// Waits for it to end.
+    /// Waits for the process to exit.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Returns any OS error from waiting.
     pub fn wait(&mut self) -> Result<ExitStatus> {
         Ok(self.child.wait()?)
     }
@@ -128,10 +128,10 @@ impl Drop for Load {
     }
 }
 
-/// The serial in a line that begins with `word`.
+/// Parses the serial from a line of the form `<word> <serial>`. Returns `None` for other lines.
 ///
 /// # Errors
-/// If it is no number.
+/// Fails if the serial is not a number.
 pub fn serial_in(line: &str, word: &str) -> Result<Option<u64>> {
     match line.split_once(' ') {
         Some((first, serial)) if first == word => Ok(Some(serial.parse()?)),

@@ -1,4 +1,4 @@
-//! The power supply of the disks of one or several processes.
+//! A simulated power supply for the disks of one or more processes.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
@@ -12,18 +12,18 @@ use super::rebuild::rebuild;
 use super::{Chance, Cut};
 use crate::process::build_shim;
 
-/// A variable of a process' environment.
+/// An environment variable as a name and a value.
 pub type Variable = (&'static str, OsString);
 
-/// Where disks are plugged in. Cutting it cuts all of them at the same instant: from then on
-/// nothing becomes durable and no synchronisation returns, in any process, so that it does not
-/// matter when each of them is killed.
+/// A simulated power supply shared by several disks. Cutting it affects all disks at the same
+/// instant: afterwards no write becomes durable and no sync returns in any process, so the order in
+/// which they are killed does not matter.
 ///
 /// ```text
-/// let variables = mains.plug_in(&data_dir)?;      // once per process, set for each start of it
+/// let variables = mains.plug_in(&data_dir)?;      // once per process; set on every start
 /// ...
-/// mains.cut()?;                                   // then kill all processes, then
-/// mains.restore(Cut::Torn, &mut chance)?;         // and start them again
+/// mains.cut()?;                                   // then kill all processes
+/// mains.restore(Cut::Torn, &mut chance)?;         // then restart them
 /// ```
 pub struct Mains {
     shim: PathBuf,
@@ -38,21 +38,21 @@ struct Disk {
 }
 
 impl Mains {
-    /// A power supply that is on and has no disk yet.
+    /// Creates a power supply that is on and has no disks.
     ///
     /// # Errors
-    /// Without a C compiler.
+    /// Fails if the preload shim cannot be built, for example without a C compiler.
     pub fn new() -> Result<Self> {
         let home = tempfile::Builder::new().prefix("muster-mains-").tempdir()?;
         let shim = build_shim(home.path(), "powerloss")?;
         Ok(Self { shim, off: home.path().join("off"), disks: Vec::new(), home })
     }
 
-    /// Plugs in the disk that a data directory lies on; what is in it now counts as durable. Gives
-    /// the variables that the process on it needs, at each start.
+    /// Attaches `data_dir` as a disk whose current contents count as durable. Returns the
+    /// environment variables to set on every start of the process that uses it.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Returns any I/O error from creating the directories.
     pub fn plug_in(&mut self, data_dir: &Path) -> Result<Vec<Variable>> {
         DirBuilder::new().recursive(true).mode(0o700).create(data_dir)?;
         let data_dir = data_dir.canonicalize()?;
@@ -68,18 +68,17 @@ impl Mains {
         Ok(variables)
     }
 
-    /// Gives the variables of a process on a disk that keeps its power and synchronises as it
-    /// always did: for faults that only take time. Nothing is remembered of it, so it costs nothing
-    /// between them.
+    /// Returns the environment variables for a disk that is unaffected by power cuts, for injecting
+    /// delays only. Writes are not tracked, so there is no overhead between faults.
     #[must_use]
     pub fn bypass(&self, data_dir: &Path) -> Vec<Variable> {
         vec![("LD_PRELOAD", self.shim.clone().into()), ("SHIM_ROOT", data_dir.into())]
     }
 
-    /// Unplugs all disks.
+    /// Detaches all disks.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Returns any I/O error from removing the shadow directories.
     pub fn unplug_all(&mut self) -> Result<()> {
         for disk in self.disks.drain(..) {
             fs::remove_dir_all(disk.shadow)?;
@@ -87,19 +86,19 @@ impl Mains {
         Ok(())
     }
 
-    /// Cuts the power of all disks. Kill the processes afterwards, before anything else.
+    /// Cuts the power to all disks. The caller must kill the processes next.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Returns any I/O error from writing the marker file.
     pub fn cut(&self) -> Result<()> {
         Ok(fs::write(&self.off, [])?)
     }
 
-    /// Makes of each data directory what is left after the cut, and turns the power on. All
-    /// processes must be dead.
+    /// Rewrites each data directory to hold only the data that survived the cut, and restores the
+    /// power. All processes must have exited.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// Returns any I/O error from rebuilding a directory.
     pub fn restore(&self, cut: Cut, chance: &mut Chance) -> Result<()> {
         for disk in &self.disks {
             rebuild(&disk.data_dir, &disk.shadow, cut, chance)

@@ -1,4 +1,4 @@
-//! What a power cut leaves of a directory.
+//! Reconstructs the contents of a directory after a simulated power cut.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, OpenOptions};
@@ -13,22 +13,23 @@ use super::Chance;
 
 const PAGE_BYTES: usize = 4096;
 
-/// What becomes of that which was written and not synchronised.
+/// The effect of a power cut on data that was written but not synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cut {
-    /// All of it is gone: bytes, lengths, and the entries of directories.
+    /// All unsynced changes are lost: file contents, file lengths and directory entries.
     Strict,
-    /// Each page of a file and its length survive or not, by chance, as on a disk that reorders; of
-    /// each directory, either all its new entries do or none.
+    /// Each file page and file length survives at random, as on a disk that reorders writes. A
+    /// directory keeps either all or none of its new entries.
     Torn,
 }
 
 impl Cut {
-    /// Both.
+    /// All power cut modes.
     pub const ALL: [Self; 2] = [Self::Strict, Self::Torn];
 }
 
-/// Makes of `data_dir` what is left of it, given what the shim kept in `shadow`, which is emptied.
+/// Replaces `data_dir` with the data that survives the cut, based on the synced state that the shim
+/// recorded in `shadow`. Empties `shadow`.
 pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut Chance) -> Result<()> {
     let root = fs::read_to_string(shadow.join("root")).context("the process was not started with its variables")?;
     let mut remains = Remains { shadow, written: BTreeMap::new(), cut, chance };
@@ -43,7 +44,8 @@ pub(super) fn rebuild(data_dir: &Path, shadow: &Path, cut: Cut, chance: &mut Cha
 
 struct Remains<'a> {
     shadow: &'a Path,
-    /// Where each file and directory lies that was there, synchronised or not.
+    /// Path of each file and directory that existed at the cut, synced or not, keyed by its
+    /// identity.
     written: BTreeMap<String, PathBuf>,
     cut: Cut,
     chance: &'a mut Chance,
@@ -119,14 +121,15 @@ fn written_entries(path: &Path) -> Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// What the shim calls it.
+/// Returns the shim's identifier for `path` (inode and creation time), and whether it is a
+/// directory.
 fn identity(path: &Path) -> Result<(String, bool)> {
     let status = fs::symlink_metadata(path)?;
     let Ok(born) = status.created()?.duration_since(UNIX_EPOCH) else { bail!("{} is too old", path.display()) };
     Ok((format!("{}-{}-{}", status.ino(), born.as_secs(), born.subsec_nanos()), status.is_dir()))
 }
 
-/// Of what was written, each page takes the place of what was synchronised, or does not.
+/// Simulates a torn write: each page of `written` randomly replaces the synced page in `bytes`.
 fn tear(written: &[u8], mut bytes: Vec<u8>, chance: &mut Chance) -> Vec<u8> {
     if written.len() != bytes.len() && chance.coin() {
         bytes.resize(written.len(), 0);
@@ -147,10 +150,10 @@ fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>> {
     }
 }
 
-/// Copies a directory with all in it.
+/// Copies a directory recursively.
 ///
 /// # Errors
-/// Those of the operating system.
+/// Returns any I/O error from reading or writing the files.
 pub fn copy_tree(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {

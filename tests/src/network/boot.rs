@@ -1,6 +1,6 @@
-//! Machines without a disk that boot over a [`Network`]: QEMU's software emulation, DHCP by
-//! dnsmasq, kernel and image by busybox, and all else by Muster's own servers. `tests/network-boot`
-//! prepares kernel, image and agent.
+//! Diskless QEMU machines (software emulation) that boot over a [`Network`]. dnsmasq provides DHCP,
+//! busybox serves the kernel and image, and Muster's servers provide everything else.
+//! `tests/network-boot` prepares the kernel, image and agent.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,26 +14,26 @@ use super::{Network, command_in};
 use crate::binaries;
 use crate::process::{Process, tool};
 
-/// Of the one who hands out addresses, kernel and image, in the middle of the network.
+/// Last octet of the address in the hub namespace that serves DHCP, the kernel and the image.
 const HOST: u8 = 200;
 pub(super) const OVMF: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const IPXE: &str = "/usr/lib/ipxe/ipxe.efi";
 
-/// What machines boot, as `tests/network-boot/prepare.sh` has made it.
+/// The files for network boot, as prepared by `tests/network-boot/prepare.sh`.
 #[derive(Debug)]
 pub struct BootFiles {
-    /// With `vmlinuz` and `image.cpio.zst`.
+    /// Directory that contains `vmlinuz` and `image.cpio.zst`.
     pub image: PathBuf,
-    /// What a server hands out.
+    /// Directory of the boot files that a Muster server serves.
     pub release: PathBuf,
-    /// Holds a release that was made for these tests.
+    /// Keeps the temporary release directory alive, if one was built.
     _made: Option<TempDir>,
 }
 
-/// Returns the files that machines boot.
+/// Returns the files for network boot, building a release if none was prepared.
 ///
 /// # Errors
-/// If a program, the firmware or the image is missing.
+/// Fails if a required tool, the firmware or the image is missing.
 pub fn boot_files() -> Result<BootFiles> {
     let image = prepared_image()?;
     let release = prepared().join("release");
@@ -56,14 +56,14 @@ pub(super) fn prepared_image() -> Result<PathBuf> {
     Ok(image)
 }
 
-/// The folder that `tests/network-boot/prepare.sh` fills.
+/// Returns the output directory of `tests/network-boot/prepare.sh`.
 fn prepared() -> PathBuf {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/network-boot");
     std::env::var_os("MUSTER_NETWORK_BOOT").map_or(folder, PathBuf::from)
 }
 
-/// A release with the agent of these tests, which is no static one and larger: the image has the
-/// same C library as Debian 12 here.
+/// Builds boot files from the agent under test. That agent is dynamically linked and larger than a
+/// release build. It runs because the image has the same C library as a Debian 12 host.
 fn release_of_tests() -> Result<TempDir> {
     let folder = tempfile::Builder::new().prefix("muster-boot-files-").tempdir()?;
     let (agent, release) = (folder.path().join("muster-agent"), folder.path().join("release"));
@@ -78,19 +78,19 @@ fn release_of_tests() -> Result<TempDir> {
     Ok(folder)
 }
 
-/// How a machine starts.
+/// The firmware with which a machine boots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Firmware {
-    /// The network card's own iPXE asks for the script.
+    /// Legacy BIOS: the NIC's built-in iPXE requests the boot script.
     Bios,
-    /// The firmware fetches iPXE first.
+    /// UEFI: the firmware chainloads iPXE first.
     Uefi,
 }
 
-/// A machine that is on, with the services that it boots by. Dropping it turns all of it off.
+/// A running QEMU machine and its boot services. Dropping it kills them all.
 #[derive(Debug)]
 pub struct PoweredOn {
-    /// Its SMBIOS UUID.
+    /// The machine's SMBIOS UUID.
     pub uuid: String,
     console: PathBuf,
     _processes: Vec<Process>,
@@ -101,7 +101,7 @@ impl PoweredOn {
         Self { uuid: uuid.to_owned(), console, _processes: vec![machine] }
     }
 
-    /// What it has written to its serial console, without what moves a cursor.
+    /// Returns the machine's serial console output without escape sequences.
     pub fn console(&self) -> String {
         let text = String::from_utf8_lossy(&fs::read(&self.console).unwrap_or_default()).replace('\r', "");
         let mut parts = text.split('\x1b');
@@ -114,11 +114,11 @@ impl PoweredOn {
 }
 
 impl Network {
-    /// Turns on a machine that takes its address and `script`, a URL, by DHCP. `{files}` in the URL
-    /// stands for where kernel and image are.
+    /// Starts a machine that obtains its address and the boot script URL `script` by DHCP.
+    /// `{files}` in the URL expands to the base URL of the kernel and image.
     ///
     /// # Errors
-    /// If a program of it does not start.
+    /// Fails if QEMU, dnsmasq or busybox cannot be started.
     pub fn power_on(&self, firmware: Firmware, files: &BootFiles, script: &str, home: &Path) -> Result<PoweredOn> {
         let hub = self.name.as_str();
         let host = format!("198.18.{}.{HOST}", self.third);
@@ -144,7 +144,7 @@ impl Network {
             "--interface=bridge",
             "--bind-interfaces",
             "--dhcp-leasefile=/dev/null",
-            // Option 175 is iPXE's own (RFC 3679 has it as in use by it).
+            // DHCP option 175 identifies iPXE (listed as in use by RFC 3679).
             "--dhcp-match=set:ipxe,175",
             "--dhcp-boot=tag:!ipxe,ipxe.efi",
             "--enable-tftp",

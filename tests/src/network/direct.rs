@@ -1,6 +1,6 @@
-//! Machines without a disk that start in seconds, also when they are emulated: QEMU is handed the
-//! kernel, and an image with nothing but the agent. All have one UUID, serial number and MAC
-//! address, each in a network of its own behind NAT.
+//! Diskless QEMU machines that boot in seconds, even under emulation, because QEMU directly loads
+//! the kernel and an image that contains only the agent. All machines share one UUID, serial number
+//! and MAC address, and each is behind its own NAT.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,16 +16,17 @@ use crate::{EnrolmentEndpoint, Swtpm, binaries};
 
 const UUID: &str = "5ca1ab1e-0000-4000-8000-000000000038";
 
-/// What a machine has that outlives the power.
+/// The storage of a machine that persists across power cycles.
 #[derive(Debug)]
 pub enum Board<'a> {
-    /// A TPM. It starts by BIOS.
+    /// A TPM. The machine boots with BIOS.
     Tpm(&'a mut Swtpm),
-    /// A file with the variables of OVMF, which is made if it is missing.
+    /// An OVMF variables file, which is created if missing.
     Uefi(&'a Path),
 }
 
-/// The kernel of `tests/network-boot`, and the image of `tests/network-boot/small.sh`.
+/// A minimal boot image built by `tests/network-boot/small.sh`, for use with the kernel from
+/// `tests/network-boot`.
 #[derive(Debug)]
 pub struct SmallImage(TempDir);
 
@@ -33,7 +34,7 @@ impl SmallImage {
     /// Builds the image.
     ///
     /// # Errors
-    /// As [`super::boot_files`].
+    /// Fails if a prerequisite of [`super::boot_files`] is missing or the build fails.
     pub fn new() -> Result<Self> {
         let image = prepared_image()?;
         let folder = tempfile::Builder::new().prefix("muster-small-image-").tempdir()?;
@@ -43,10 +44,10 @@ impl SmallImage {
         Ok(Self(folder))
     }
 
-    /// Turns on a machine beside `host`. `name` tells its console from others.
+    /// Starts a machine in the network namespace of `host`. `name` identifies its console file.
     ///
     /// # Errors
-    /// If QEMU or swtpm do not start.
+    /// Fails if QEMU or swtpm cannot be started.
     pub fn power_on(
         &self,
         name: &str,
@@ -92,7 +93,7 @@ impl SmallImage {
                 qemu.arg("-drive").arg(format!("if=pflash,format=raw,file={}", variables.display()));
             }
         }
-        // What QEMU itself says goes to the same place.
+        // QEMU's own output goes to the console file too.
         let machine = Process::start(qemu, "", &console)?;
         Ok(PoweredOn::new(UUID, console, machine))
     }

@@ -1,39 +1,39 @@
-//! What may go wrong between hosts.
+//! Injectable network faults.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 
-/// Faults between hosts, by their numbers.
+/// A set of network faults between hosts, which are identified by index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Faults {
-    /// From whom nothing arrives at whom.
+    /// The `(from, to)` pairs whose packets are dropped.
     severed: BTreeSet<(usize, usize)>,
-    /// Of a hundred packets between hosts, so many are lost.
+    /// Percentage of packets between hosts that are dropped.
     loss_percent: u8,
 }
 
 impl Faults {
-    /// Nothing that `from` sends arrives at `to`.
+    /// Drops all packets from `from` to `to`.
     #[must_use]
     pub fn one_way(mut self, from: usize, to: usize) -> Self {
         self.severed.insert((from, to));
         self
     }
 
-    /// Nothing passes between `host` and any of `others`, in either direction.
+    /// Drops all packets between `host` and each of `others`, in both directions.
     #[must_use]
     pub fn cut_off(self, host: usize, others: &[usize]) -> Self {
         others.iter().fold(self, |faults, other| faults.one_way(host, *other).one_way(*other, host))
     }
 
-    /// Of a hundred packets between hosts, so many are lost by chance.
+    /// Randomly drops `loss_percent` percent of the packets between hosts.
     #[must_use]
     pub fn loss(self, loss_percent: u8) -> Self {
         Self { loss_percent, ..self }
     }
 
-    /// The packet filter of a host: it takes the place of the one before as a whole.
+    /// Returns the nftables ruleset for `host`, which replaces the previous one entirely.
     pub(super) fn filter(&self, host: usize, addresses: &[Ipv4Addr]) -> String {
         let mut rules = String::new();
         for (from, address) in addresses.iter().enumerate().filter(|(from, _)| *from != host) {
@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_drops_what_must_not_arrive_and_nothing_of_whom_it_does_not_concern() {
+    fn filter_drops_only_packets_from_affected_hosts() {
         let addresses = [1, 2, 3].map(|last| Ipv4Addr::new(198, 18, 0, last));
         let faults = Faults::default().one_way(0, 1);
         assert!(faults.filter(1, &addresses).contains("ip saddr 198.18.0.1 drop"));

@@ -1,4 +1,4 @@
-//! The programs that set a network up.
+//! Wrappers for `ip`, `tc` and `nft`.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -16,19 +16,19 @@ pub(super) fn tc(args: &[&str]) -> Result<()> {
     run("tc", args, "").map(drop)
 }
 
-/// Loads rules in a namespace.
+/// Loads nftables rules in a network namespace.
 pub(super) fn nft(namespace: &str, rules: &str) -> Result<()> {
     let nft = tool("nft")?;
     run("ip", &["netns", "exec", namespace, &nft.to_string_lossy(), "-f", "-"], rules).map(drop)
 }
 
-/// Names of all network namespaces.
+/// Returns the names of all network namespaces.
 pub(super) fn namespaces() -> Result<Vec<String>> {
     let listed = run("ip", &["netns", "list"], "")?;
     Ok(listed.lines().filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect())
 }
 
-/// Whether a process with this id lives.
+/// Checks whether a process with this PID exists.
 pub(super) fn is_process(pid: u32) -> bool {
     Path::new("/proc").join(pid.to_string()).exists()
 }

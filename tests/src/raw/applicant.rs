@@ -1,4 +1,4 @@
-//! A machine that wants in, step by step.
+//! A raw enrolment client that performs each protocol step separately.
 
 use anyhow::{Context as _, Result, bail};
 use muster_proto::enrolment::v1::enrol_request::Message as Said;
@@ -18,29 +18,29 @@ use tonic::Streaming;
 use super::{Certified, Listener, connect, soon};
 use crate::Server;
 
-/// The keys and the hardware of a machine that is no program of ours.
+/// The keys and hardware facts of a machine that enrols without the real agent.
 pub struct Applicant {
-    /// Its identity key.
+    /// The machine's identity key.
     pub key: KeyPair,
-    /// Its sealing key.
+    /// The machine's sealing key.
     pub sealing: SealingPrivateKey,
-    /// The hardware facts that it claims.
+    /// The hardware facts that the machine claims.
     pub facts: Facts,
 }
 
-/// What a fleet answers to a proof.
+/// The server's response to an enrolment proof.
 #[derive(Clone, Debug, PartialEq)]
 pub enum EnrolmentOutcome {
-    /// An operator decides.
+    /// The machine awaits approval by an administrator.
     Pending(Pending),
-    /// The machine is a node of the fleet and has its certificate.
+    /// The machine was enrolled and received its certificate.
     Issued(Issued),
-    /// The machine was turned away, with the reason.
+    /// The enrolment was refused, with a reason.
     Refused(Refused),
 }
 
 impl EnrolmentOutcome {
-    /// The word of a refusal; the answer in words otherwise.
+    /// Returns the reason code of a refusal, or else `(pending)` or `(issued)`.
     pub fn word(&self) -> &str {
         match self {
             EnrolmentOutcome::Pending(_) => "(pending)",
@@ -51,10 +51,10 @@ impl EnrolmentOutcome {
 }
 
 impl Applicant {
-    /// New keys, and hardware invented from `name`.
+    /// Generates new keys, and fake hardware facts derived from `name`.
     ///
     /// # Errors
-    /// If there is no randomness.
+    /// Fails if key generation fails.
     pub fn new(name: &str) -> Result<Self> {
         let invented = muster_agent::facts::invented(name);
         let facts = Facts {
@@ -70,23 +70,23 @@ impl Applicant {
         Ok(Self { key, sealing: SealingPrivateKey::generate()?, facts })
     }
 
-    /// SHA-256 of its identity key's SPKI.
+    /// Returns the SHA-256 fingerprint of the identity key's SPKI.
     pub fn fingerprint(&self) -> String {
         Pin::of_spki(&self.key.subject_public_key_info()).to_string()
     }
 
-    /// A request that names nobody, as agents make it.
+    /// Returns a certificate signing request with an empty subject, as the agent sends it.
     ///
     /// # Errors
-    /// If signing fails.
+    /// Fails if signing fails.
     pub fn request(&self) -> Result<Vec<u8>> {
         self.request_with(|_| ())
     }
 
-    /// A request that asks for more.
+    /// Returns a certificate signing request whose parameters are modified by `change`.
     ///
     /// # Errors
-    /// If signing fails.
+    /// Fails if signing fails.
     pub fn request_with(&self, change: impl FnOnce(&mut CertificateParams)) -> Result<Vec<u8>> {
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
@@ -94,18 +94,18 @@ impl Applicant {
         Ok(params.serialize_request(&self.key)?.der().to_vec())
     }
 
-    /// An honest answer to a challenge.
+    /// Returns a valid proof for `challenge`.
     ///
     /// # Errors
-    /// If signing fails.
+    /// Fails if signing fails.
     pub fn proof(&self, challenge: &Challenge, token: &str) -> Result<Proof> {
         self.proof_for(challenge, self.request()?, token)
     }
 
-    /// An honest answer with another request in it.
+    /// Returns a correctly signed proof for `challenge` that carries the signing request `csr_der`.
     ///
     /// # Errors
-    /// If signing fails.
+    /// Fails if signing fails.
     pub fn proof_for(&self, challenge: &Challenge, csr_der: Vec<u8>, token: &str) -> Result<Proof> {
         let statement = Statement {
             nonce: challenge.nonce.clone(),
@@ -126,20 +126,20 @@ impl Applicant {
         Ok(Proof { statement, signature, token })
     }
 
-    /// Enrols honestly and gives the first answer.
+    /// Enrols with a valid proof and returns the server's first response.
     ///
     /// # Errors
-    /// If the conversation breaks.
+    /// Fails if the enrolment stream fails.
     pub async fn enrol(&self, server: &Server, token: &str) -> Result<EnrolmentOutcome> {
         let mut conversation = Conversation::open(server).await?;
         let proof = self.proof(&conversation.challenge, token)?;
         conversation.prove(proof).await
     }
 
-    /// Enrols with a token that admits it.
+    /// Enrols with `token` and returns the issued credentials.
     ///
     /// # Errors
-    /// If it is not admitted.
+    /// Fails if the enrolment is refused or left pending.
     pub async fn admitted(&self, server: &Server, token: &str) -> Result<Certified> {
         match self.enrol(server, token).await? {
             EnrolmentOutcome::Issued(issued) => Ok(Certified::new(&self.key, &issued)),
@@ -148,19 +148,19 @@ impl Applicant {
     }
 }
 
-/// A conversation in which the challenge was heard.
+/// An open enrolment stream on which the challenge has been received.
 pub struct Conversation {
-    /// What must be signed.
+    /// The server's challenge, which the proof must sign.
     pub challenge: Challenge,
     say: mpsc::Sender<EnrolRequest>,
     heard: Streaming<EnrolResponse>,
 }
 
 impl Conversation {
-    /// Says hello and hears the challenge.
+    /// Opens an enrolment stream, sends the hello and receives the challenge.
     ///
     /// # Errors
-    /// If the server is not reached or says something else.
+    /// Fails if the server is unreachable or does not send a challenge.
     pub async fn open(server: &Server) -> Result<Self> {
         let channel = connect(server, Listener::Enrolment, None).await?;
         let (say, said) = mpsc::channel(2);
@@ -174,19 +174,19 @@ impl Conversation {
         }
     }
 
-    /// Sends a proof and hears the first answer.
+    /// Sends `proof` and returns the first response.
     ///
     /// # Errors
-    /// If the stream breaks.
+    /// Fails if the stream ends or fails.
     pub async fn prove(&mut self, proof: Proof) -> Result<EnrolmentOutcome> {
         self.say.send(EnrolRequest { message: Some(Said::Proof(proof)) }).await?;
         self.next().await
     }
 
-    /// The next answer.
+    /// Returns the next response.
     ///
     /// # Errors
-    /// If the stream ends or breaks.
+    /// Fails if the stream ends, fails or times out.
     pub async fn next(&mut self) -> Result<EnrolmentOutcome> {
         let answer = soon("an answer to a proof", self.heard.message()).await??;
         match answer.and_then(|answer| answer.message).context("the stream ended")? {

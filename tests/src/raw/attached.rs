@@ -1,4 +1,4 @@
-//! A node's stream.
+//! A raw client for a node's `Attach` stream.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -15,17 +15,18 @@ use tonic::{Status, Streaming};
 use super::{Applicant, Certified, Listener, connect, soon};
 use crate::Server;
 
-/// An open stream.
+/// An open `Attach` stream of a node.
 pub struct Attached {
     say: mpsc::Sender<AgentMessage>,
     heard: Streaming<ServerMessage>,
 }
 
 impl Attached {
-    /// Attaches with a certificate, as a rehearsal of a machine without fault.
+    /// Opens a stream with the node's certificate and sends the hello of a healthy simulated
+    /// machine.
     ///
     /// # Errors
-    /// If the server is not reached, or refuses; its status is inside the error.
+    /// Fails if the server is unreachable or rejects the stream. The error wraps the gRPC status.
     pub async fn open(server: &Server, node: &Certified, machine: &Applicant) -> Result<Self> {
         let channel = connect(server, Listener::Nodes, Some(node.tls())).await?;
         let (say, said) = mpsc::channel(8);
@@ -38,7 +39,7 @@ impl Attached {
             agent_unix_ms: u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?,
             ..Preflight::default()
         };
-        // Each stream is one of an agent that was just started.
+        // A new instance number makes each stream look like a freshly started agent.
         let instance = u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_nanos())?;
         let hello = Hello {
             agent_version: "0.0.0".to_owned(),
@@ -59,7 +60,7 @@ impl Attached {
     /// Sends a report and waits until the server acknowledges it.
     ///
     /// # Errors
-    /// If the stream breaks.
+    /// Fails if the stream ends, fails or times out.
     pub async fn report(&mut self, report: Report) -> Result<()> {
         let sequence = report.sequence;
         self.say.send(AgentMessage { message: Some(Said::Report(report)) }).await?;
@@ -72,10 +73,10 @@ impl Attached {
         }
     }
 
-    /// The next instruction.
+    /// Waits for the next instruction.
     ///
     /// # Errors
-    /// If the stream breaks; the status is inside the error.
+    /// Fails if the stream ends, fails or times out. The error wraps any gRPC status.
     pub async fn instruction(&mut self) -> Result<Instruction> {
         loop {
             if let Heard::Instruction(instruction) = self.next().await? {
@@ -90,10 +91,10 @@ impl Attached {
         message.message.ok_or_else(|| anyhow!("an empty message"))
     }
 
-    /// Reads until the server ends the stream, and gives the status that it ended with.
+    /// Reads until the server closes the stream and returns its error status.
     ///
     /// # Errors
-    /// If it ended without one.
+    /// Fails if the stream ends without an error status or times out.
     pub async fn end(&mut self) -> Result<Status> {
         loop {
             match soon("the end of the stream", self.heard.message()).await? {
@@ -105,7 +106,7 @@ impl Attached {
     }
 }
 
-/// All that an error and its causes say, for looking into.
+/// Formats an error and its causes with both `Display` and `Debug`, for substring assertions.
 pub fn words_of(error: &anyhow::Error) -> String {
     format!("{error:#} / {error:?}")
 }

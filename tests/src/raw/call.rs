@@ -1,4 +1,4 @@
-//! Any RPC of any listener, with an empty message.
+//! Calls any RPC on any listener with an empty message.
 
 use anyhow::{Context as _, Result};
 use http::uri::PathAndQuery;
@@ -11,21 +11,21 @@ use tonic_prost::ProstCodec;
 
 use super::soon;
 
-/// What became of a call.
+/// The outcome of a raw RPC.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It got through to the service, whatever that said.
+    /// The call reached the service, which returned this status code.
     Served(Code),
-    /// The access table refused it.
+    /// The listener's access table rejected the call, or the RPC is not implemented.
     NotServedHere,
-    /// The connection did not stand: the identity was not let in.
+    /// The connection failed because the client identity was rejected.
     NotLetIn(String),
 }
 
-/// Every RPC of our own services, as a path.
+/// Returns the path of every RPC in Muster's services.
 ///
 /// # Errors
-/// If our own descriptors don't decode.
+/// Fails if the file descriptor set cannot be decoded.
 pub fn rpcs() -> Result<Vec<String>> {
     let set = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET)?;
     let mut paths = Vec::new();
@@ -39,17 +39,18 @@ pub fn rpcs() -> Result<Vec<String>> {
     Ok(paths)
 }
 
-/// Sends one empty message to `path` and gives the first thing that comes back.
+/// Sends one empty message to the RPC at `path` and classifies the first response.
 ///
 /// # Errors
-/// If `path` is none.
+/// Fails if `path` is invalid or the call times out.
 pub async fn call(channel: Channel, path: &str) -> Result<Outcome> {
     let path: PathAndQuery = path.parse().context("no path")?;
     let mut grpc = Grpc::new(channel);
     if let Err(error) = grpc.ready().await {
         return Ok(Outcome::NotLetIn(format!("{:#}", anyhow::Error::from(error))));
     }
-    // Every message decodes from no bytes, and a unary call is a stream of one message on the wire.
+    // An empty payload decodes as any message type, and on the wire a unary call is a one-message
+    // stream.
     let one = tokio_stream::once(());
     let first = soon("a call", async {
         let answer = grpc.streaming(Request::new(one), path, ProstCodec::<(), ()>::default()).await;
@@ -59,8 +60,7 @@ pub async fn call(channel: Channel, path: &str) -> Result<Outcome> {
 }
 
 fn outcome_of(status: Status) -> Outcome {
-    // A status that tonic made of a broken connection has a source; one that a server sent has
-    // none.
+    // tonic's transport errors have a source error; a status sent by the server has none.
     if let Some(source) = std::error::Error::source(&status) {
         return Outcome::NotLetIn(format!("{source:?}"));
     }

@@ -1,4 +1,4 @@
-//! Holders of certificates.
+//! Client certificates of nodes and users, for raw clients.
 
 use anyhow::{Context as _, Result};
 use muster_proto::enrolment::v1::Issued;
@@ -14,17 +14,17 @@ use crate::Server;
 
 /// A node's key with its certificate.
 pub struct Certified {
-    /// The node's id.
+    /// The node's ID.
     pub node_id: String,
-    /// Generation of this identity.
+    /// The generation number of the node's identity.
     pub generation: u64,
-    /// Leaf first.
+    /// The DER certificate chain, leaf first.
     pub chain: Vec<Vec<u8>>,
     key_der: Vec<u8>,
 }
 
 impl Certified {
-    /// Of what was issued for a key.
+    /// Combines `key` with the certificate issued for it.
     pub fn new(key: &KeyPair, issued: &Issued) -> Self {
         Self {
             node_id: issued.node_id.clone(),
@@ -34,7 +34,7 @@ impl Certified {
         }
     }
 
-    /// The same node with the answer to a renewal.
+    /// Returns the node's credentials after a renewal for `key`.
     pub fn renewed(&self, key: &KeyPair, answer: &RenewResponse) -> Self {
         Self {
             node_id: self.node_id.clone(),
@@ -44,24 +44,25 @@ impl Certified {
         }
     }
 
-    /// The certificate and key that it shows in a TLS handshake.
+    /// Returns the certificate chain and key for TLS client authentication.
     pub fn tls(&self) -> TlsIdentity {
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.key_der.clone()));
         TlsIdentity { chain: self.chain.iter().cloned().map(CertificateDer::from).collect(), key }
     }
 
-    /// Asks for a certificate for the key of `next`.
+    /// Requests a renewed certificate for the key of `next`. The inner result is the server's
+    /// response.
     ///
     /// # Errors
-    /// If the server is not reached; what it answers is inside.
+    /// Fails if the server is unreachable.
     pub async fn renew(&self, server: &Server, next: &Applicant) -> Result<Result<RenewResponse, tonic::Status>> {
         self.renew_with(server, next.request()?).await
     }
 
-    /// Asks with any request.
+    /// Requests a renewed certificate with an arbitrary signing request.
     ///
     /// # Errors
-    /// As [`Certified::renew`].
+    /// See [`Certified::renew`].
     pub async fn renew_with(&self, server: &Server, csr_der: Vec<u8>) -> Result<Result<RenewResponse, tonic::Status>> {
         let channel = connect(server, Listener::Nodes, Some(self.tls())).await?;
         let request = RenewRequest { csr_der, generation: self.generation, lasting_key: None };
@@ -71,10 +72,10 @@ impl Certified {
     }
 }
 
-/// The operator of the server's host, as the first start wrote it.
+/// Loads the TLS identity of the local administrator that the server created on its first start.
 ///
 /// # Errors
-/// If certificate or key can't be read.
+/// Fails if the certificate or key cannot be read.
 pub fn operator(server: &Server) -> Result<TlsIdentity> {
     let config = server.operator_config();
     let folder = config.parent().context("a context lies in a folder")?;

@@ -1,18 +1,19 @@
-//! The forms in which bytes end up in files by accident.
+//! The encodings in which a secret can leak into a file.
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 
-/// Numbers of a list that are enough to know it by.
+/// Number of elements of a decimal byte list that suffice to identify a secret.
 const LISTED: usize = 16;
 
-/// Every form of `material`, each with its name. Line breaks within a form are the scan's business.
+/// Returns each encoding of `material` with its name. The scanner handles line breaks inside an
+/// encoding.
 pub(super) fn of(material: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
     let mut forms = vec![
         ("raw", material.to_vec()),
         ("hexadecimal", hex::encode(material).into_bytes()),
         ("hexadecimal", hex::encode_upper(material).into_bytes()),
-        // serde_json's and Debug's idea of bytes.
+        // How serde_json and `Debug` format byte slices.
         ("list", list(material, ",")),
         ("UTF-16", material.iter().flat_map(|byte| [*byte, 0]).collect()),
     ];
@@ -23,7 +24,8 @@ pub(super) fn of(material: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
     forms
 }
 
-/// The characters that `material` alone decides when it follows `before` other bytes (modulo 3).
+/// Returns the base64 characters that depend only on `material` when `before` bytes (modulo 3)
+/// precede it.
 fn base64(engine: &impl Engine, material: &[u8], before: usize) -> Vec<u8> {
     let text = engine.encode([&[0; 3][..before], material].concat()).into_bytes();
     let (first, end) = ((before * 8).div_ceil(6), (before + material.len()) * 8 / 6);
@@ -31,7 +33,7 @@ fn base64(engine: &impl Engine, material: &[u8], before: usize) -> Vec<u8> {
 }
 
 fn list(material: &[u8], comma: &str) -> Vec<u8> {
-    // Without the first number, whose digits could be the end of a longer one.
+    // Skip the first number, whose digits could be the suffix of a longer one.
     let numbers: Vec<String> = material.iter().skip(1).take(LISTED).map(u8::to_string).collect();
     format!("{comma}{}{comma}", numbers.join(comma)).into_bytes()
 }
@@ -45,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn every_form_is_found_wherever_it_begins() {
+    fn every_encoding_is_found_at_any_offset() {
         let material: Vec<u8> = (0..40).map(|n| 251_u8.wrapping_mul(n).wrapping_add(7)).collect();
         for before in 0..9 {
             let around = [&b"some text"[..before], &material, b"and more"].concat();
@@ -58,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn other_bytes_are_not_found() {
+    fn unrelated_bytes_do_not_match() {
         let (material, other) = ([7_u8; 32], [8_u8; 64]);
         assert!(!finds(&material, &other) && !finds(&material, STANDARD_NO_PAD.encode(other).as_bytes()));
         assert!(!finds(&material, hex::encode(other).as_bytes()));

@@ -1,5 +1,5 @@
-//! What is secret in a private key: its private numbers. Modulus, point and algorithm are in every
-//! certificate.
+//! Extracts the private components of a private key. The modulus, public point and algorithm are
+//! excluded, because certificates contain them.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use base64::Engine as _;
@@ -9,8 +9,8 @@ const INTEGER: u8 = 0x02;
 const OCTET_STRING: u8 = 0x04;
 const SEQUENCE: u8 = 0x30;
 
-/// The private numbers of the first private key in a PEM text, or of one in DER (PKCS#8, PKCS#1,
-/// SEC1).
+/// Returns the private components of the first private key in PEM text, or of a DER key (PKCS#8,
+/// PKCS#1 or SEC1).
 pub(super) fn of(key: &[u8]) -> Result<Vec<(&'static str, Vec<u8>)>> {
     match std::str::from_utf8(key) {
         Ok(text) if text.contains("-----BEGIN") => of_der(&der_of_pem(text)?),
@@ -33,7 +33,7 @@ fn of_der(der: &[u8]) -> Result<Vec<(&'static str, Vec<u8>)>> {
     match parts.iter().map(|(tag, _)| *tag).collect::<Vec<_>>().as_slice() {
         // PKCS#8: version, algorithm, key.
         [INTEGER, SEQUENCE, OCTET_STRING, ..] => match element(parts[2].1)? {
-            // Ed25519 and its kin: the seed.
+            // Ed25519 and similar algorithms store a seed.
             (OCTET_STRING, seed, _) => Ok(vec![("seed", seed.to_vec())]),
             _ => of_der(parts[2].1),
         },
@@ -57,7 +57,7 @@ fn elements(mut der: &[u8]) -> Result<Vec<(u8, &[u8])>> {
     Ok(found)
 }
 
-/// Tag, content and what follows of the first element.
+/// Splits the first DER element into its tag, its content and the remaining bytes.
 fn element(der: &[u8]) -> Result<(u8, &[u8], &[u8])> {
     let (&tag, rest) = der.split_first().context("no DER")?;
     let (&first, rest) = rest.split_first().context("no length")?;
@@ -73,7 +73,7 @@ fn element(der: &[u8]) -> Result<(u8, &[u8], &[u8])> {
     Ok((tag, content, rest))
 }
 
-/// A number without the zero that only keeps it positive.
+/// Removes the leading zero byte that keeps a DER integer positive.
 fn stripped(number: &[u8]) -> Vec<u8> {
     number.strip_prefix(&[0]).unwrap_or(number).to_vec()
 }
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_scalar_of_a_p256_key_is_found_and_is_not_public() {
+    fn p256_scalar_is_extracted_and_absent_from_public_key() {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         for form in [key.serialize_pem().into_bytes(), key.serialized_der().to_vec()] {
             let found = of(&form).unwrap();
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_as_kubeadm_and_openssl_write_them_have_material() {
+    fn kubeadm_and_openssl_keys_yield_private_components() {
         let vectors = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors");
         for (file, numbers) in [
             ("cluster-rsa/pki/ca.key", 3),
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_private_key_is_an_error() {
+    fn input_without_private_key_is_rejected() {
         for bytes in
             [&b""[..], b"\x30", b"\x30\x80", b"\x30\x84\xff\xff\xff\xff", b"-----BEGIN CERTIFICATE-----\nAAAA\n"]
         {

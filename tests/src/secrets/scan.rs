@@ -1,4 +1,4 @@
-//! Searching files for all forms of all secrets at once.
+//! Searches files for all encodings of all secrets at once.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,14 +9,14 @@ use anyhow::{Context as _, Result};
 
 use super::{Secret, forms};
 
-/// A secret where none may be.
+/// A leaked secret found by a scan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Hit {
-    /// The file.
+    /// The file that contains the secret.
     pub file: PathBuf,
-    /// Name of the secret.
+    /// The name of the secret.
     pub name: String,
-    /// In which form.
+    /// The encoding in which the secret was found.
     pub form: &'static str,
 }
 
@@ -57,8 +57,8 @@ fn collect(path: &Path, files: &mut BTreeSet<PathBuf>) -> Result<()> {
     Ok(())
 }
 
-/// Without blanks and line breaks, the escaped ones of JSON and Debug too: so a PEM body or a list
-/// of numbers is one line.
+/// Removes whitespace, including the escaped forms from JSON and `Debug`, so that a PEM body or
+/// byte list becomes contiguous.
 fn joined(content: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(content.len());
     let mut rest = content;
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn planted_secrets_are_found_in_whatever_they_are_wrapped() {
+    fn planted_secrets_are_found_in_any_format() {
         let (inventory, key) = mk_inventory();
         let directory = tempfile::tempdir().unwrap();
         let pem = key.serialize_pem();
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_public_is_no_hit_and_what_is_missing_is_an_error() {
+    fn scan_ignores_public_data_and_fails_on_missing_path() {
         let (inventory, key) = mk_inventory();
         let directory = tempfile::tempdir().unwrap();
         let certificate = rcgen::CertificateParams::default().self_signed(&key).unwrap();

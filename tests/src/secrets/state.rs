@@ -1,4 +1,4 @@
-//! Everything that a server's state holds sealed, opened.
+//! Decrypts the sealed secrets in a server's state.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use muster_trust::sealing::SealingPrivateKey;
 
 use super::Inventory;
 
-/// A log of a scenario is replayed within milliseconds.
+/// Timeout for replaying the Raft log, which takes milliseconds in a test.
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
 pub(super) async fn add(inventory: &mut Inventory, data_dir: &Path, seal_key: &Path, id: u64) -> Result<()> {
@@ -70,11 +70,11 @@ fn add_bootstrap_token(inventory: &mut Inventory, sealer: &Sealer, token: &Boots
     Ok(())
 }
 
-/// The state of a stopped server with this id. Opening takes a lock and may write, so it is done
-/// with a copy.
+/// Loads the state of the stopped server `id`. It works on a copy, because opening the data takes a
+/// lock and may write.
 ///
 /// # Errors
-/// If the data can't be read.
+/// Fails if the data directory cannot be copied or opened.
 pub async fn state_of(data_dir: &Path, id: u64) -> Result<State> {
     let copy = tempfile::tempdir()?;
     let copied = copy.path().join("data");

@@ -1,8 +1,8 @@
-//! A thousand machines fetch their agent at the same moment, and the threads that other servers
-//! hear from have no part in it.
+//! Checks that 1,000 concurrent agent downloads run on the client worker threads, not on the
+//! threads that serve other servers.
 //!
-//! How late heartbeats are meanwhile is measured, not asserted: `cargo bench -p muster-tests
-//! --bench failover -- --downloads 10`.
+//! Heartbeat latency during downloads is measured by a benchmark, not asserted here: `cargo bench
+//! -p muster-tests --bench failover -- --downloads 10`.
 
 use std::fs;
 
@@ -10,15 +10,16 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::{Archive, Server, ServerSettings};
 
 const MACHINES: u16 = 1_000;
-/// A sixth of what an agent has: which threads work does not depend on it.
+/// Archive size, about 1/6 of the real agent's. The size does not affect which threads do the work.
 const BYTES: usize = 512 * 1024;
 
-/// Bytes that threads of a process have read from files so far: those for clients, and all others.
+/// Returns the bytes that a process has read from files so far: by its client worker threads, and
+/// by all other threads.
 fn read_by_threads(process: u32) -> Result<(u64, u64)> {
     let (mut work, mut others) = (0, 0);
     for task in fs::read_dir(format!("/proc/{process}/task"))? {
         let task = task?.path();
-        // One that had nothing to do may have ended.
+        // An idle thread may have exited.
         let (Ok(name), Ok(io)) = (fs::read_to_string(task.join("comm")), fs::read_to_string(task.join("io"))) else {
             continue;
         };
@@ -30,7 +31,7 @@ fn read_by_threads(process: u32) -> Result<(u64, u64)> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long: scale"]
-async fn a_thousand_downloads_at_once_are_whole_and_keep_to_the_threads_for_clients() -> Result<()> {
+async fn concurrent_downloads_are_intact_and_use_only_client_threads() -> Result<()> {
     let archive = Archive::new(BYTES)?;
     let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };
     let mut server = Server::prepared_with(&settings)?;

@@ -1,5 +1,5 @@
-//! The fleet's pages in a real browser, while machines come by the hundred and the server that
-//! leads is killed.
+//! Tests the web dashboard in a real browser, including while 200 machines join and the leader is
+//! killed.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 const MACHINES: &str = "200";
-/// What machines say of themselves is text.
+/// A hostile host name. The dashboard must render values reported by machines as plain text.
 const HOST_NAME: &str = "<img src=x onerror=alert(1)>";
-/// The key that chooses the next answer, as WebDriver names it.
+/// The WebDriver code of the Arrow Down key, which selects the next option.
 const DOWN: &str = "\u{e015}";
 
-/// Waits until the page, which nobody loads anew, shows all of `words`.
+/// Waits, without reloading, until the page shows all of `words`. Returns the page text.
 async fn sees(browser: &Browser, within: Duration, words: &[&str]) -> Result<String> {
     eventually_async(&format!("{words:?} on the page"), within, async || {
         let text = browser.text().await.map_err(|error| error.to_string())?;
@@ -25,7 +25,7 @@ async fn sees(browser: &Browser, within: Duration, words: &[&str]) -> Result<Str
     .await
 }
 
-/// Looks for what keeps people out who see, hear or point otherwise, with axe-core.
+/// Checks the page for serious or critical accessibility violations with axe-core.
 async fn check_access(browser: &Browser, page: &str) -> Result<()> {
     let path = muster_tests::repository::root().join("target/browser/package/axe.min.js");
     let axe = std::fs::read_to_string(path).context("axe-core is missing; run this test with `tests/run e2e`")?;
@@ -41,9 +41,9 @@ async fn check_access(browser: &Browser, page: &str) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_in() -> Result<()> {
-    // Never started: it has a folder, and an operator's command line that is told of the
-    // rehearsal's fleet.
+async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()> {
+    // This server is never started. It only provides a directory and a CLI, which is later pointed
+    // at the simulated fleet.
     let mut host = Server::prepared("info")?;
     let browser = Browser::start(host.home()).await?;
     let log = host.home().join("rehearsal.log");
@@ -59,13 +59,13 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     browser.open(&link).await?;
     browser.press("button").await?;
     sees(&browser, WHILE, &["Fleet", "3 of 3 servers", "on their way"]).await?;
-    // By half of the machines the rehearsal kills the server that leads.
+    // The simulation kills the leader when half of the machines have joined.
     sees(&browser, 2 * WHILE, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
     check_access(&browser, "fleet").await?;
 
     host.operate(Path::new(&said("MUSTER_CONFIG=")?));
     let mut machine = host.machine(HOST_NAME)?;
-    // All servers: the first one may be the one that was killed.
+    // Pass all servers, because the first one may have been killed.
     let status = host.json(&["status"])?;
     let servers = status["enrolmentUrls"].as_array().context("no servers")?.iter().filter_map(|url| url.as_str());
     let endpoint = EnrolmentEndpoint { server: servers.collect::<Vec<_>>().join(","), ..host.endpoint()? };
@@ -95,7 +95,7 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     let said = browser.console().await?;
     ensure!(said.is_empty(), "{said:#?}");
 
-    // A browser opens six connections to a place, and somebody may have more pages open.
+    // A browser opens at most 6 connections per host, but a user may have more tabs open.
     for _ in 0..7 {
         browser.open_beside(place).await?;
         sees(&browser, MOMENT, &["201 machines"]).await?;
@@ -110,12 +110,13 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     browser.close().await
 }
 
-/// Starts `muster dashboard --web`, and signs the browser in.
+/// Starts `muster dashboard --web` and signs the browser in.
 async fn open_dashboard(server: &Server, browser: &Browser) -> Result<muster_tests::Background> {
     open_dashboard_with(server, browser, "dashboard.log", &[]).await
 }
 
-/// Does the same with further options, and writes the command's output to the file `log`.
+/// Starts the dashboard like `open_dashboard`, with extra options, and writes its output to the
+/// file `log`.
 async fn open_dashboard_with(
     server: &Server,
     browser: &Browser,
@@ -134,7 +135,8 @@ async fn open_dashboard_with(
     Ok(dashboard)
 }
 
-/// Opens a question, answers it with yes, and waits for the result.
+/// Opens the confirmation prompt at the selector `question`, confirms it and waits for the text
+/// `result`.
 async fn confirms(browser: &Browser, question: &str, result: &str) -> Result<()> {
     browser.press(&format!("{question} summary")).await?;
     browser.press(&format!("{question} details button")).await?;
@@ -143,7 +145,7 @@ async fn confirms(browser: &Browser, question: &str, result: &str) -> Result<()>
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_back() -> Result<()> {
+async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
     let server = Server::founded()?;
     let browser = Browser::start(server.home()).await?;
     ClusterFile::new("prod").pool("worker", "worker", "approve", &[]).apply(&server)?;
@@ -188,7 +190,7 @@ async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_ba
     browser.close().await
 }
 
-/// Waits until an element of the page, which nobody reloads, contains all of `words`.
+/// Waits, without reloading, until the element at `selector` contains all of `words`.
 async fn sees_in(browser: &Browser, selector: &str, words: &[&str]) -> Result<()> {
     let script = format!("arguments[0](document.querySelector('{selector}')?.textContent ?? '')");
     eventually_async(&format!("{words:?} in {selector}"), 2 * WHILE, async || {
@@ -200,7 +202,7 @@ async fn sees_in(browser: &Browser, selector: &str, words: &[&str]) -> Result<()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn the_cluster_page_follows_conditions_and_offers_maintenance_to_administrators_only() -> Result<()> {
+async fn cluster_page_tracks_conditions_and_hides_actions_from_viewers() -> Result<()> {
     let server = Server::founded()?;
     let browser = Browser::start(server.home()).await?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
@@ -256,7 +258,7 @@ async fn the_cluster_page_follows_conditions_and_offers_maintenance_to_administr
     browser.close().await
 }
 
-/// Another user's page, which shows the request that it got.
+/// Serves a page that echoes the HTTP request. Simulates another local user's web server.
 async fn echo(listener: TcpListener) {
     while let Ok((mut stream, _)) = listener.accept().await {
         tokio::spawn(async move {
@@ -272,7 +274,7 @@ async fn echo(listener: TcpListener) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs Chromium"]
-async fn a_page_on_another_port_of_this_machine_gets_no_cookie() -> Result<()> {
+async fn session_cookie_is_not_sent_to_other_local_ports() -> Result<()> {
     let server = Server::founded()?;
     let browser = Browser::start(server.home()).await?;
     let _dashboard = open_dashboard(&server, &browser).await?;

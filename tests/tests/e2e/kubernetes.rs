@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::binaries;
 
-/// Bounds a script that hangs.
+/// Time limit for a script, in case it hangs.
 const TIMEOUT: &str = "20m";
 
 /// Runs a script in a separate lab, and fails with its output unless it exits with 0.
@@ -33,45 +33,45 @@ fn run_lab(version: &str, script: &str, args: &[&str]) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn readme_quick_start_forms_a_cluster() -> Result<()> {
+fn readme_quick_start_forms_cluster() -> Result<()> {
     run_lab("1.34.3", "readme.sh", &[])
 }
 
 /// kubeadm 1.34 joins a control plane in three steps.
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn cluster_1_34_forms_although_an_agent_and_the_server_are_killed() -> Result<()> {
+fn cluster_1_34_forms_despite_agent_and_server_crashes() -> Result<()> {
     run_lab("1.34.3", "run.sh", &[])
 }
 
 /// kubeadm 1.33 has no separate phase for joining etcd.
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn cluster_1_33_forms_although_an_agent_and_the_server_are_killed() -> Result<()> {
+fn cluster_1_33_forms_despite_agent_and_server_crashes() -> Result<()> {
     run_lab("1.33.4", "run.sh", &[])
 }
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn control_planes_join_despite_a_server_outage_and_a_kubeadm_failure() -> Result<()> {
+fn control_planes_join_despite_server_outage_and_kubeadm_failure() -> Result<()> {
     run_lab("1.34.3", "interrupted-join.sh", &["server", "kubeadm"])
 }
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn control_plane_joins_despite_an_agent_crash_as_a_learner() -> Result<()> {
+fn control_plane_joins_despite_agent_crash_while_etcd_learner() -> Result<()> {
     run_lab("1.33.4", "interrupted-join.sh", &["learner"])
 }
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn control_plane_joins_despite_a_power_cut_after_promotion() -> Result<()> {
+fn control_plane_joins_despite_power_cut_after_etcd_promotion() -> Result<()> {
     run_lab("1.33.4", "interrupted-join.sh", &["power-cut"])
 }
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn files_of_an_earlier_cluster_do_not_affect_a_join() -> Result<()> {
+fn leftover_files_from_previous_cluster_do_not_affect_join() -> Result<()> {
     run_lab("1.34.3", "leftovers.sh", &[])
 }
 

@@ -1,5 +1,6 @@
-//! Machines in QEMU that have no disk and lose power, with a real kernel between the agent and a
-//! TPM or the firmware's variables. All have the same UUID, serial number, MAC address and image.
+//! Tests device keys on diskless QEMU machines that lose power. The agent reaches the TPM or the
+//! UEFI variables through a real kernel. All machines have the same UUID, serial number, MAC
+//! address and image.
 
 use std::fs;
 use std::time::Duration;
@@ -9,10 +10,10 @@ use muster_tests::network::{Board, Network, PoweredOn, SmallImage};
 use muster_tests::{ClusterFile, Server, ServerSettings, Swtpm, eventually};
 use serde_json::Value;
 
-/// It bounds a boot that hangs, and says nothing about speed.
+/// Time limit for a boot, in case it hangs. Not a performance requirement.
 const BOOT_WITHIN: Duration = Duration::from_secs(600);
 
-/// Its fields are dropped in this order.
+/// A server, a boot image and a network. The field order determines the drop order.
 struct Site {
     server: Server,
     image: SmallImage,
@@ -35,7 +36,7 @@ impl Site {
         self.image.power_on(name, board, &self.network.place(0), &self.server.endpoint()?)
     }
 
-    /// Waits until the record with the first key on that machine's console is as wanted.
+    /// Waits until the node with the first key fingerprint on the machine's console satisfies `is`.
     fn record_of(&self, machine: &PoweredOn, is: impl Fn(&Value) -> bool) -> Result<Value> {
         let key = says(machine, "key=sha256:")?;
         self.node(machine, |node| node["keyFingerprint"].as_str().is_some_and(|own| key.contains(own)) && is(node))
@@ -48,7 +49,7 @@ impl Site {
         })
     }
 
-    /// An operator lets the machine in, once.
+    /// Approves the machine and waits until it is connected.
     fn approve(&self, machine: &PoweredOn) -> Result<Value> {
         let waiting = self.record_of(machine, |node| node["phase"] == "PendingApproval")?;
         self.server.done(&["node", "approve", waiting["id"].as_str().context("no id")?, "--pool", "w", "--yes"])?;
@@ -71,7 +72,7 @@ fn pool() -> ClusterFile {
     ClusterFile::new("prod").pool("w", "worker", "approve", &[])
 }
 
-/// Waits for a whole line with these words on the machine's console.
+/// Waits for a complete console line that contains `words`, and returns it.
 fn says(machine: &PoweredOn, words: &str) -> Result<String> {
     eventually(words, BOOT_WITHIN, || {
         let console = machine.console();
@@ -86,7 +87,7 @@ fn has(node: &Value, field: &str, words: &str) -> bool {
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn a_machine_with_a_tpm_comes_back_by_itself_and_its_double_and_its_clone_do_not() -> Result<()> {
+fn tpm_key_readmits_machine_but_not_lookalike_or_clone() -> Result<()> {
     let site = Site::new()?;
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
     let machine = site.power_on("first", Board::Tpm(&mut own))?;
@@ -94,7 +95,8 @@ fn a_machine_with_a_tpm_comes_back_by_itself_and_its_double_and_its_clone_do_not
     ensure!(has(&before, "lastingKey", "in its TPM"), "{before}");
     drop(machine);
 
-    // The double asks while the node is away.
+    // A machine with the same hardware identifiers but another TPM enrols while the node is
+    // disconnected.
     let double = site.power_on("double", Board::Tpm(&mut other))?;
     let waits = site.record_of(&double, |node| node["phase"] == "PendingApproval")?;
     ensure!(waits["comesBack"] != true && waits["lastingKey"] != before["lastingKey"], "{waits}");
@@ -110,7 +112,7 @@ fn a_machine_with_a_tpm_comes_back_by_itself_and_its_double_and_its_clone_do_not
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn a_machine_without_a_tpm_comes_back_by_its_firmware_where_the_pool_allows_that() -> Result<()> {
+fn firmware_key_readmits_machine_without_tpm_if_pool_allows() -> Result<()> {
     let site = Site::new()?;
     let variables = site.server.home().join("variables.fd");
     let name: Vec<u8> = "MusterLastingKey".encode_utf16().flat_map(u16::to_le_bytes).collect();

@@ -1,6 +1,6 @@
-//! A machine with nothing on its disk: it takes its address and a script by DHCP, an untouched
-//! Debian by HTTP and the agent from Muster's own server, and waits for an operator, who compares
-//! the key on its console.
+//! Tests network boot of a machine with an empty disk. The machine gets its address and boot script
+//! by DHCP, an unmodified Debian by HTTP, and the agent from the Muster server. It then waits for
+//! approval and shows its key fingerprint on the console.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -9,11 +9,11 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::network::{Firmware, Network, boot_files};
 use muster_tests::{Server, ServerSettings, eventually};
 
-/// From power on to the queue. It bounds a boot that hangs, and says nothing about speed: the
-/// machine is emulated, and takes 90 s beside two busy cores.
+/// Time limit from power-on to pending approval, in case the boot hangs. Not a performance
+/// requirement: the emulated machine takes 90 s when 2 other cores are busy.
 const BOOT_WITHIN: Duration = Duration::from_secs(600);
 
-/// An emulated machine keeps two cores busy.
+/// Serializes the tests, because an emulated machine keeps 2 cores busy.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 fn boots_by(firmware: Firmware) -> Result<()> {
@@ -54,12 +54,12 @@ fn boots_by(firmware: Firmware) -> Result<()> {
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn a_machine_that_starts_by_bios_waits_for_approval() -> Result<()> {
+fn bios_network_boot_reaches_pending_approval() -> Result<()> {
     boots_by(Firmware::Bios)
 }
 
 #[test]
 #[ignore = "long: needs root and QEMU"]
-fn a_machine_that_starts_by_uefi_waits_for_approval() -> Result<()> {
+fn uefi_network_boot_reaches_pending_approval() -> Result<()> {
     boots_by(Firmware::Uefi)
 }

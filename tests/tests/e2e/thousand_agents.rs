@@ -1,8 +1,8 @@
-//! A thousand agents hang on one server, which dies: all come back to the others at the same
-//! moment, and that costs no leader.
+//! Kills a server with 1,000 attached agents and checks that their simultaneous reconnection to the
+//! other servers causes no leader election.
 //!
-//! They are clients of the agents' protocol with keys, certificates and connections of their own,
-//! without the pauses with which real agents spread over time. More: `AGENTS=5000`.
+//! The agents are protocol clients, each with its own key, certificate and connection. Unlike real
+//! agents, they reconnect without jitter. Set `AGENTS=5000` to run more.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,13 +13,13 @@ use muster_tests::{ClusterFile, Fleet, Server, WHILE};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-/// Machines that enrol, or attach for the first time, at the same moment.
+/// Number of machines that enrol, or attach for the first time, concurrently.
 const TOGETHER: usize = 48;
 
-/// Before a machine that was not let in comes again; much less than what an agent waits.
+/// Delay before a rejected agent retries. Much shorter than a real agent's backoff.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// A machine that was admitted.
+/// An admitted machine and its credentials.
 struct Agent {
     machine: Applicant,
     node: Certified,
@@ -27,7 +27,7 @@ struct Agent {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long: scale"]
-async fn a_thousand_agents_that_come_back_at_once_cost_no_leader() -> Result<()> {
+async fn mass_agent_reconnect_causes_no_leader_election() -> Result<()> {
     let count = std::env::var("AGENTS").ok().and_then(|count| count.parse().ok()).unwrap_or(1000);
     let fleet = Arc::new(Fleet::of(3)?);
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
@@ -47,7 +47,7 @@ async fn a_thousand_agents_that_come_back_at_once_cost_no_leader() -> Result<()>
     for (number, mut stream) in streams.into_iter().enumerate() {
         let (fleet, agents) = (fleet.clone(), agents.clone());
         coming.spawn(async move {
-            // It ends without a word.
+            // The stream ends abruptly when the server is killed.
             while stream.instruction().await.is_ok() {}
             let agent = &agents[number];
             for next in [leader, other].into_iter().cycle().skip(number % 2) {
@@ -65,7 +65,7 @@ async fn a_thousand_agents_that_come_back_at_once_cost_no_leader() -> Result<()>
     Ok(())
 }
 
-/// Id of the leader, and its term.
+/// Returns the leader's ID and the Raft term.
 fn led_by(fleet: &Fleet) -> Result<(String, String)> {
     let status = fleet.json(&["status"])?;
     let text = |field: &str| status[field].as_str().map(str::to_owned).with_context(|| format!("no {field}: {status}"));
@@ -88,19 +88,19 @@ async fn enrolled(fleet: &Arc<Fleet>, count: usize) -> Result<Arc<Vec<Agent>>> {
     Ok(Arc::new(enrolling.join_all().await.into_iter().collect::<Result<_>>()?))
 }
 
-/// A stream that has brought the agent's instruction.
+/// Attaches the agent and returns the stream after the first instruction has arrived.
 async fn instructed(server: &Server, agent: &Agent) -> Result<Attached> {
     let mut stream = Attached::open(server, &agent.node, &agent.machine).await?;
     stream.instruction().await?;
     Ok(stream)
 }
 
-/// The server was too busy to answer in time.
+/// Checks whether the error is a timeout caused by a busy server.
 fn is_passing(error: &anyhow::Error) -> bool {
     error.downcast_ref::<tonic::Status>().is_some_and(|status| status.code() == tonic::Code::DeadlineExceeded)
 }
 
-/// A stream for each, in their order.
+/// Attaches all agents to one server and returns their streams in the order of `agents`.
 async fn attached(fleet: &Arc<Fleet>, agents: &Arc<Vec<Agent>>, server: usize) -> Result<Vec<Attached>> {
     let (turns, mut attaching) = (Arc::new(Semaphore::new(TOGETHER)), JoinSet::new());
     for number in 0..agents.len() {
@@ -110,7 +110,7 @@ async fn attached(fleet: &Arc<Fleet>, agents: &Arc<Vec<Agent>>, server: usize) -
             loop {
                 match instructed(&fleet.servers[server], &agents[number]).await {
                     Ok(stream) => return anyhow::Ok((number, stream)),
-                    // As an agent does; whoever waits for all of them has a limit.
+                    // Retry, as a real agent does.
                     Err(error) if is_passing(&error) => {}
                     Err(error) => return Err(error),
                 }

@@ -1,5 +1,5 @@
-//! Two thousand tiles on a telephone, in a real browser, while machines join: what goes over the
-//! wire, and how soon a tap is answered. With `--nocapture` it prints the figures.
+//! Measures network traffic and tap latency of a dashboard with 2,000 tiles in an emulated mobile
+//! browser while machines join. Run with `--nocapture` to print the measurements.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
@@ -15,19 +15,20 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
-/// Machines that are there when the page is opened, and those that come while it is open.
+/// Number of machines that exist when the page is opened. `COMING` more join while it is open.
 const THERE: usize = 2000;
 const COMING: usize = 200;
-/// Rehearsed machines, which go all the way to Ready meanwhile.
+/// Number of simulated machines that progress to Ready during the measurement.
 const REHEARSED: &str = "20";
 const RACK: usize = 40;
-/// Machines that enrol at the same moment.
+/// Number of machines that enrol concurrently.
 const TOGETHER: usize = 16;
 const BYTES_PER_SECOND_MAX: usize = 30_000;
 const TAP_WITHIN: Duration = Duration::from_millis(200);
 const TAPS_MIN: usize = 20;
 
-/// When how many bytes passed between browser and dashboard, in either direction, with headers.
+/// Time and size in bytes of each transfer between browser and dashboard, in either direction,
+/// including headers.
 type Wire = Arc<Mutex<Vec<(Instant, usize)>>>;
 
 async fn proxy(listener: TcpListener, port: u16, wire: Wire) -> Result<()> {
@@ -48,14 +49,15 @@ async fn proxy(listener: TcpListener, port: u16, wire: Wire) -> Result<()> {
     }
 }
 
-/// The most bytes in any one second.
+/// Returns the most bytes transferred in any 1-second window.
 fn busiest(wire: &[(Instant, usize)]) -> usize {
     let second =
         |from: usize| wire[from..].iter().take_while(move |(at, _)| *at - wire[from].0 < Duration::from_secs(1));
     (0..wire.len()).map(|from| second(from).map(|(_, bytes)| bytes).sum()).max().unwrap_or(0)
 }
 
-/// Light machines enrol. Those after the first [`THERE`] attach too, and stand between the others.
+/// Enrols lightweight machines. Machines numbered [`THERE`] and above also attach, and their tiles
+/// are interleaved with the existing ones.
 async fn come(server: Arc<Server>, token: Arc<str>, numbers: Range<usize>) -> Result<Vec<Option<Attached>>> {
     let (turns, mut coming) = (Arc::new(Semaphore::new(TOGETHER)), JoinSet::new());
     for number in numbers {
@@ -82,7 +84,7 @@ async fn holds(browser: &Browser, expression: &str) -> Result<()> {
     .await
 }
 
-/// A finger touches the first element that a JavaScript expression gives.
+/// Sends a touch event to the centre of the element that a JavaScript expression returns.
 async fn touch(browser: &Browser, element: &str) -> Result<()> {
     let middle = format!(
         "const it = {element}.getBoundingClientRect(); arguments[0]({{x: it.x + it.width / 2, y: it.y + it.height / 2}})"
@@ -92,8 +94,8 @@ async fn touch(browser: &Browser, element: &str) -> Result<()> {
     browser.devtools("Input.dispatchTouchEvent", json!({"type": "touchEnd", "touchPoints": []})).await
 }
 
-/// Taps a tile. Returns the time from the finger's leaving to the end of the frame that names the
-/// machine; `None` if the page has moved since the finger aimed, so that it met no tile.
+/// Taps a tile and returns the time from the end of the touch to the end of the frame that shows
+/// the machine's name. Returns `None` if the layout shifted and the tap missed the tiles.
 async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
     let watch = "window.answered = new Promise((done) => addEventListener('click', (event) => \
                  !event.target.closest('.tiles a') ? (event.preventDefault(), done('beside')) : requestAnimationFrame(() => setTimeout(() => \
@@ -109,7 +111,7 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long: scale"]
-async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_while_machines_join() -> Result<()> {
+async fn mobile_dashboard_with_2000_tiles_meets_traffic_and_latency_limits() -> Result<()> {
     let server = Arc::new(Server::founded()?);
     let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, Wire::default());
     let by_proxy = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
@@ -142,7 +144,7 @@ async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_whil
     let host = server.clone();
     let rehearsed = tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", REHEARSED]));
     let (mut taps, mut pace) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
-    // Quicker taps would be taken for a double tap.
+    // Faster taps would be interpreted as a double tap.
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut tries = 0;
     while !light.is_finished() || !rehearsed.is_finished() || taps.len() < TAPS_MIN {
@@ -159,7 +161,7 @@ async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_whil
     holds(&browser, &format!("document.querySelectorAll('.tiles a').length == {}", THERE + COMING)).await?;
     let (most, seconds) = (busiest(&wire.lock().unwrap()), began.elapsed().as_secs());
 
-    // What was put together from changes is what a new page shows.
+    // The incrementally updated page must match a freshly loaded one.
     let same = "{ const all = (page) => [...page.querySelectorAll('.tiles a')].map((it) => it.title + it.classList[0]).join(); \
                 return all(new DOMParser().parseFromString(await (await fetch('/')).text(), 'text/html')) == all(document) }";
     holds(&browser, same).await?;
@@ -175,7 +177,7 @@ async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_whil
         taps.len()
     );
     ensure!(most <= BYTES_PER_SECOND_MAX, "{most} bytes in one second");
-    // Other work on this machine can hold up any single tap.
+    // Use the median, because other load on the host can delay any single tap.
     ensure!(median <= TAP_WITHIN, "{taps:?}");
     browser.close().await
 }

@@ -1,10 +1,10 @@
-//! Rot at rest: a damaged disk is refused, or nothing on it was needed; a wrong answer is never
-//! given.
+//! Checks that corruption at rest never causes silent data loss.
 //!
-//! A disk with acknowledged writes is copied, damaged in one place, and opened. Either the server
-//! refuses it, or every acknowledged write is there.
+//! Each round copies a data directory with acknowledged writes, corrupts it in one place and opens
+//! it. Either the server refuses to start, or every acknowledged write is present.
 //!
-//! `BIT_ROT` sets the number of disks. The feature `planted-bug-no-witness` makes it fail.
+//! `BIT_ROT` sets the number of rounds. The feature `planted-bug-no-witness` makes these tests
+//! fail.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,28 +14,28 @@ use anyhow::{Result, ensure};
 use muster_tests::disk::{Chance, Load, Setup, copy_tree};
 
 #[test]
-fn one_flipped_bit_anywhere_is_refused_or_harmless() {
+fn flipped_bit_is_detected_or_harmless() {
     damage_again_and_again(flip_a_bit).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn one_zeroed_sector_anywhere_is_refused_or_harmless() {
+fn zeroed_sector_is_detected_or_harmless() {
     damage_again_and_again(zero_a_sector).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_file_cut_short_anywhere_is_refused_or_harmless() {
+fn truncated_file_is_detected_or_harmless() {
     damage_again_and_again(cut_short).unwrap();
 }
 
 #[test]
-fn a_file_put_back_as_it_was_earlier_is_refused_or_harmless() {
+fn file_rolled_back_to_older_version_is_detected_or_harmless() {
     put_back().unwrap();
 }
 
-/// What happens to the bytes of one file.
+/// A function that corrupts the contents of one file.
 type Damage = fn(Vec<u8>, &mut Chance) -> Vec<u8>;
 
 fn flip_a_bit(mut bytes: Vec<u8>, chance: &mut Chance) -> Vec<u8> {
@@ -90,7 +90,7 @@ fn damage_again_and_again(damage: Damage) -> Result<()> {
     Ok(())
 }
 
-/// As somebody does who restores single files.
+/// Replaces each file in turn with an older version, as a partial restore from backup would.
 fn put_back() -> Result<()> {
     let home = tempfile::tempdir()?;
     let [whole, earlier, damaged] = ["whole", "earlier", "damaged"].map(|name| home.path().join(name));

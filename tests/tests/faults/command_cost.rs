@@ -1,21 +1,22 @@
-//! What one command costs a fleet of three: counted, so that it is the same on every machine.
+//! Checks the cost of one command in a 3-server fleet. Uses counts instead of timings, so results
+//! do not depend on the host.
 
 use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use muster_tests::{Fleet, Operators};
 
-/// Commands, one after the other, so that none shares an entry with another.
+/// Number of commands. They run sequentially so that no two share a log entry.
 const COMMANDS: usize = 200;
-/// Heartbeats to each follower in a second.
+/// Heartbeats per second to each follower.
 const HEARTBEATS: f64 = 10.0;
-/// Commands of the fleet's own in a second, at most.
+/// Maximum number of commands per second that the fleet issues itself.
 const OWN: f64 = 2.0;
-/// How often threads of one server go to sleep for one command, connections of operators included.
-/// It is about 14, and was 100 in all when each message was a call of its own.
+/// Maximum voluntary context switches per server and command, including client connections. The
+/// typical value is about 14. With one RPC per message, the total was 100.
 const WAKE_UPS_MAX: f64 = 40.0;
 
-/// What a server did so far.
+/// A server's cumulative counters.
 #[derive(Clone, Copy, Debug)]
 struct Counts {
     fsyncs: f64,
@@ -25,7 +26,7 @@ struct Counts {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_command_costs_each_server_one_fsync_and_the_leader_two_messages_to_each_follower() -> Result<()> {
+async fn command_costs_one_fsync_per_server_and_two_messages_per_follower() -> Result<()> {
     let fleet = Fleet::of(3)?;
     let mut operators = Operators::of(&fleet)?;
     let leader = fleet.leader()?;
@@ -43,7 +44,8 @@ async fn a_command_costs_each_server_one_fsync_and_the_leader_two_messages_to_ea
         );
         let followers = if number == leader { 2.0 } else { 0.0 };
         assert!(fsyncs <= 1.05 + OWN * each_took, "{fsyncs} fsyncs");
-        // The second says that it is committed. While others follow, their entries say so.
+        // The second message announces the commit. Under continuous load, later entries carry the
+        // commit index instead.
         assert!(messages <= followers * (2.05 + (HEARTBEATS + 2.0 * OWN) * each_took), "{messages} messages");
         assert!(wake_ups <= WAKE_UPS_MAX, "{wake_ups} wake-ups");
     }
@@ -68,7 +70,7 @@ fn counts(fleet: &Fleet) -> Result<Vec<Counts>> {
         .collect()
 }
 
-/// How often threads of a process have gone to sleep, and so were woken.
+/// Returns the number of voluntary context switches across all threads of a process.
 fn wake_ups(process: u32) -> Result<f64> {
     let mut all = 0.0;
     for task in std::fs::read_dir(format!("/proc/{process}/task"))? {

@@ -1,12 +1,12 @@
-//! Disks that fail, fill up or stall.
+//! Tests disks that fail, fill up or stall.
 //!
-//! After a failed fsync the kernel takes the pages for clean, so that a second one that succeeds
-//! proves nothing: the process must end at once, acknowledge nothing more, and never try again; and
-//! whatever it had acknowledged must be there afterwards. The shim fails the synchronisation of a
-//! given number, counts, and lets the process come to rest first, so that whatever it says
-//! afterwards was said in spite of the failure.
+//! After a failed fsync the kernel marks the pages clean, so a successful retry proves nothing. The
+//! process must exit immediately, without retrying or acknowledging anything more, and all earlier
+//! acknowledged writes must survive. The shim fails the nth fsync. It first waits until the process
+//! is idle, so any later acknowledgement was sent despite the failure.
 //!
-//! `DISK_FAULTS` sets the number of fsyncs. The feature `planted-bug-fsync-retried` makes it fail.
+//! `DISK_FAULTS` sets the number of fsyncs. The feature `planted-bug-fsync-retried` makes these
+//! tests fail.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,37 +17,37 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
 
-/// Part of the path of a snapshot while it is written.
+/// Path fragment of a Raft snapshot that is being written.
 const SNAPSHOT: &str = "/snapshots/.snapshot-";
 
-/// How long a process may live after the failure. It takes milliseconds; the rest is for a busy
-/// machine.
+/// Time limit for the process to exit after the failure. Exiting takes milliseconds; the margin is
+/// for a busy host.
 const END_WITHIN: Duration = Duration::from_secs(5);
 
-/// Runs at a time: most of each is waiting.
+/// Number of concurrent runs. Each run mostly waits.
 const AT_A_TIME: usize = 4;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn each_failing_fsync_ends_the_process_at_once_for_good_and_loses_nothing() {
+fn failed_fsync_exits_process_without_retry_or_data_loss() {
     fail_at_each().unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_disk_that_is_full_ends_the_process_and_with_space_again_nothing_is_lost() {
+fn simulated_full_disk_exits_process_without_data_loss() {
     fill_up().unwrap();
 }
 
 #[test]
 #[ignore = "e2e: needs root"]
-fn a_real_file_system_that_is_full_ends_the_process_and_with_space_again_nothing_is_lost() {
+fn full_tmpfs_exits_process_without_data_loss() {
     fill_up_for_real().unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_disk_that_stalls_delays_acknowledgements_and_nothing_else() {
+fn stalled_disk_only_delays_acknowledgements() {
     stall().unwrap();
 }
 
@@ -56,18 +56,18 @@ fn start(disk: &Path, variables: &[Variable]) -> Result<Load> {
     Load::start(Setup { program, disk, variables: variables.to_vec() })
 }
 
-/// How a process that met a fault ended.
+/// The outcome of a process that hit a disk fault.
 #[derive(Default)]
 struct End {
     acknowledged: BTreeSet<u64>,
-    /// "failed NUMBER PATH".
+    /// Output lines of the form "failed NUMBER PATH".
     failures: Vec<String>,
-    /// What was said after the failure and should not have been.
+    /// Acknowledgements after the failure, and retries. Must be empty.
     after: Vec<String>,
     took: Duration,
 }
 
-/// Reads until the process has ended by itself, which must be a bad end.
+/// Reads the output until the process exits. Fails if the exit status is success.
 fn read_to_the_end(mut load: Load) -> Result<End> {
     let (mut end, mut failed) = (End::default(), None);
     while let Some(line) = load.next_line()? {
@@ -105,8 +105,8 @@ fn fail_at_each() -> Result<()> {
         let failed: Result<Vec<_>> = workers.into_iter().map(|worker| worker.join().unwrap()).collect();
         failed.map(|failed| failed.concat())
     })?;
-    // All that is ever synchronised must be among them. Snapshots are written beside the log, so
-    // the number of their fsync differs from run to run: it is chosen by its path.
+    // Every kind of synced file must have failed once. Snapshots are written concurrently with the
+    // log, so the position of their fsync varies between runs. Select it by path instead.
     failed.push(fail(&Fault::FailIn(SNAPSHOT), &mut Mains::new()?).context("the fsync of a snapshot failed")?);
     for part in ["CURRENT.new", "WITNESS.new", "/log.new", "/log/", SNAPSHOT] {
         ensure!(failed.iter().any(|path| path.contains(part)), "{part} never failed: {failed:?}");
@@ -115,7 +115,7 @@ fn fail_at_each() -> Result<()> {
     Ok(())
 }
 
-/// Gives the path of what failed.
+/// Injects one fault, checks recovery and returns the path whose fsync failed.
 fn fail(fault: &Fault, mains: &mut Mains) -> Result<String> {
     let home = tempfile::tempdir()?;
     mains.unplug_all()?;
@@ -147,8 +147,8 @@ fn fill_up() -> Result<()> {
         let end = read_to_the_end(start(home.path(), &full)?)?;
         ensure!(end.failures.len() == 1, "full after {bytes} bytes: {:?}", end.failures);
         ensure!(end.after.is_empty(), "full after {bytes} bytes: {:?}", end.after);
-        // With space again, and the power was not cut: what was written is there, synchronised or
-        // not.
+        // Restart with free space. There was no power cut, so all written data is present, synced
+        // or not.
         let there = start(home.path(), &variables)?.read_until_ready();
         let there = there.with_context(|| format!("full after {bytes} bytes"))?;
         ensure!(end.acknowledged.is_subset(&there), "full after {bytes} bytes: something is lost");
@@ -156,7 +156,7 @@ fn fill_up() -> Result<()> {
     Ok(())
 }
 
-/// A file system of its own, unmounted when dropped.
+/// A size-limited tmpfs, unmounted on drop.
 struct Small(tempfile::TempDir);
 
 impl Small {
@@ -206,7 +206,7 @@ fn stall() -> Result<()> {
     let mut load = start(home.path(), &[variables, stalling.variables()].concat())?;
     let mut acknowledged = load.read_acks(200)?;
     std::fs::write(only_while, [])?;
-    // Those under way may still come without a stall, so the first few do not count.
+    // Writes already in flight may complete without stalling, so skip the first acknowledgements.
     acknowledged.extend(load.read_acks(60)?);
     let started = Instant::now();
     acknowledged.extend(load.read_acks(60)?);

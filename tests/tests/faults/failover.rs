@@ -1,20 +1,21 @@
-//! The server that leads is killed under load, again and again: another takes over, and nothing
-//! that was acknowledged is lost.
+//! Repeatedly kills the leader under load and checks that another server takes over without losing
+//! acknowledged writes.
 //!
-//! How long it takes is measured, not asserted: `cargo bench -p muster-tests --bench failover`.
+//! Failover time is measured by a benchmark, not asserted here: `cargo bench -p muster-tests
+//! --bench failover`.
 
 use std::time::Duration;
 
 use anyhow::Result;
 use muster_tests::{FailOverTest, Fleet, Pace};
 
-/// Leaders that are killed. More: `LEADERS_KILLED=100`.
+/// Default number of leaders to kill. Override with `LEADERS_KILLED=100`.
 const KILLS: usize = 4;
 
 const PACE: Pace = Pace { operators: 6, each: Duration::from_millis(20), per_token: 2 };
 
 #[test]
-fn leaders_that_are_killed_under_load_take_nothing_with_them() -> Result<()> {
+fn leader_failover_under_load_keeps_acknowledged_writes() -> Result<()> {
     let kills = std::env::var("LEADERS_KILLED").ok().and_then(|kills| kills.parse().ok()).unwrap_or(KILLS);
     let mut fail_over_test = FailOverTest::begin(Fleet::of(3)?, PACE)?;
     for kill in 0..kills {

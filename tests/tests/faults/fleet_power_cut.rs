@@ -1,12 +1,12 @@
-//! All servers of a fleet lose their power at the same instant: whatever any of them acknowledged
-//! is there afterwards.
+//! Checks that acknowledged writes survive when all servers lose power at once.
 //!
-//! Operators make enrolment tokens on all three servers at once, through real mutual TLS and real
-//! Raft, until the power of all three disks is cut at the same instant. What is left of the disks
-//! is what each had really synchronised, or that and a random part of the rest; then all three
-//! start again, and every token that was acknowledged must be listed.
+//! Clients create enrolment tokens on all 3 servers concurrently, over real mutual TLS and Raft,
+//! until power to all 3 disks is cut at the same instant. Each disk keeps either only its synced
+//! data, or also a random part of the unsynced data. After a restart, every acknowledged token must
+//! be listed.
 //!
-//! More cuts: `FLEET_POWER_CUTS=1000`; `POWER_CUT_SEED` repeats a run's chance.
+//! `FLEET_POWER_CUTS=1000` sets the number of cuts. `POWER_CUT_SEED` reproduces a run's random
+//! choices.
 
 use anyhow::Result;
 use muster_tests::disk::{Chance, Cut, Fault, Mains};
@@ -15,22 +15,22 @@ use muster_tests::{Fleet, Operators, SOON, Server, ServerSettings, eventually};
 const SERVERS: usize = 3;
 const ALL: [usize; SERVERS] = [0, 1, 2];
 
-/// Acknowledgements seen before the plug is pulled, at most; the actual number is random.
+/// Maximum number of acknowledgements before a power cut. The actual number is random.
 const ACKS_BEFORE_CUT_MAX: u64 = 60;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn a_fleet_that_loses_its_power_as_a_whole_keeps_what_it_acknowledged() {
+async fn fleet_wide_power_cut_keeps_acknowledged_writes() {
     cut_all_again_and_again().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn a_server_whose_fsync_fails_ends_at_once_and_the_others_carry_on() {
+async fn server_exits_on_failed_fsync_while_others_keep_serving() {
     fail_one_disk_after_another().await.unwrap();
 }
 
-/// A fleet on disks that can lose their power.
+/// Starts a fleet on disks that support simulated power cuts.
 fn plugged() -> Result<(Fleet, Mains, Operators)> {
     let mut fleet = Fleet::with(SERVERS, &ServerSettings::default())?;
     let (mut mains, operators) = (Mains::new()?, Operators::of(&fleet)?);
@@ -47,7 +47,7 @@ async fn cut_all_again_and_again() -> Result<()> {
     let mut chance = Chance::new();
     let (mut fleet, mains, mut operators) = plugged()?;
     for round in 0..cuts {
-        // All of them in turn; those on the others follow as soon as they are let in.
+        // Verify a different server in each round.
         operators.nothing_is_lost(&fleet, &[round % SERVERS], &format!("after cut {round}")).await?;
         operators.all_answer(&fleet, &ALL).await?;
         let mut work = operators.work(&fleet, &ALL).await?;

@@ -1,5 +1,5 @@
-//! What strangers can make a server hold and write has a bound, and all bounds together fit into
-//! its memory.
+//! Checks that the memory and log writes caused by unapproved clients are bounded, and that all
+//! limits together fit in the server's memory.
 
 use std::fs;
 use std::sync::Arc;
@@ -19,13 +19,13 @@ use tokio::time::timeout;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 const KIB: usize = 1024;
-/// Kinds of frames of HTTP/2.
+/// HTTP/2 frame types.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const SETTINGS: u8 = 4;
 const PING: u8 = 6;
 
-/// A server, and a token for machines.
+/// Starts a server and returns it with an enrolment token.
 fn founded() -> Result<(Server, String)> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
@@ -33,7 +33,7 @@ fn founded() -> Result<(Server, String)> {
     Ok((server, made["token"].as_str().context("no token was printed")?.to_owned()))
 }
 
-/// The number between two words in a file.
+/// Parses the number between `before` and `after` on a line of a file.
 fn number_in(path: &str, before: &str, after: &str) -> Result<u64> {
     let text = fs::read_to_string(root().join(path))?;
     let number = text.lines().find_map(|line| line.trim().strip_prefix(before)?.strip_suffix(after));
@@ -41,12 +41,12 @@ fn number_in(path: &str, before: &str, after: &str) -> Result<u64> {
 }
 
 #[test]
-fn all_limits_together_stay_below_the_ceiling_of_the_unit_and_of_the_stateful_set() -> Result<()> {
+fn sum_of_memory_limits_fits_systemd_unit_and_statefulset() -> Result<()> {
     let ceiling = number_in("deploy/systemd/muster.service", "MemoryMax=", "G")?;
     assert_eq!(number_in("deploy/kubernetes/fleet/servers.yaml", "limits: {memory:", "Gi}")?, ceiling);
     shares().iter().for_each(|(what, bytes)| println!("{:6} MiB  {what}", bytes >> 20));
     let sum: u64 = shares().iter().map(|(_, bytes)| bytes).sum();
-    // The rest is for the program itself and its caches.
+    // Reserve 256 MiB for the binary and its caches.
     assert!(sum + (256 << 20) <= ceiling << 30, "{} MiB", sum >> 20);
     Ok(())
 }
@@ -59,7 +59,7 @@ fn connector(server: &Server, identity: Option<TlsIdentity>) -> Result<TlsConnec
     Ok(Arc::new(client_config(Anchor::Pin(server.endpoint()?.pin.parse()?), None, identity)?).into())
 }
 
-/// A connection on which the server has read these frames.
+/// Opens a connection, sends `frames` and waits until the server has read them.
 async fn send(server: &Server, to: Listener, tls: &TlsConnector, frames: &[u8]) -> Result<TlsStream<TcpStream>> {
     let socket = TcpStream::connect((server.address(), to.port())).await?;
     socket.set_nodelay(true)?;
@@ -75,7 +75,7 @@ async fn send(server: &Server, to: Listener, tls: &TlsConnector, frames: &[u8]) 
     Ok(stream)
 }
 
-/// A call with long headers, and most of the longest message.
+/// Builds the frames of an incomplete call: large headers and most of a maximum-size message.
 fn unfinished_call(stream: u32) -> Vec<u8> {
     let field = |name: &str, value: &str| {
         [&[0, name.len() as u8], name.as_bytes(), &[value.len() as u8], value.as_bytes()].concat()
@@ -95,19 +95,19 @@ fn unfinished_call(stream: u32) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_stranger_who_leaves_everything_unfinished_costs_no_more_than_the_sum_assumes() -> Result<()> {
+async fn unapproved_client_with_incomplete_requests_stays_in_memory_budget() -> Result<()> {
     const MEASURED: usize = 400;
     let server = Server::founded()?;
     let (tls, calls) = (connector(&server, None)?, [1, 3].map(unfinished_call).concat());
     let status = format!("/proc/{}/status", server.process_id().context("it does not run")?);
     let (mut held, mut kib) = (Vec::new(), Vec::new());
-    // The first ones pay for what is made once.
+    // The first batch absorbs one-time allocations.
     for count in [50, MEASURED] {
         for _ in 0..count {
             let mut stream = send(&server, Listener::Enrolment, &tls, &calls).await?;
             stream.write_all(&frame(DATA, 0, 1, &[0; 16 * KIB])[..16 * KIB]).await?;
             stream.flush().await?;
-            // And most of a record of TLS.
+            // Also leave a nearly complete TLS record in the server's buffer.
             stream.get_mut().0.write_all(&[&[23, 3, 3, 64, 0][..], &[0; 16 * KIB - 1]].concat()).await?;
             held.push(stream);
         }
@@ -120,7 +120,7 @@ async fn a_stranger_who_leaves_everything_unfinished_costs_no_more_than_the_sum_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_enrolment_port_reads_the_largest_statement_that_can_be_good_and_none_much_larger() -> Result<()> {
+async fn enrolment_reads_largest_valid_statement_and_rejects_oversized() -> Result<()> {
     let server = Server::founded()?;
     let prove = async |bytes| {
         Conversation::open(&server).await?.prove(Proof { statement: vec![0; bytes], ..Proof::default() }).await
@@ -132,7 +132,7 @@ async fn the_enrolment_port_reads_the_largest_statement_that_can_be_good_and_non
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_waits_on_two_streams_at_most_and_gets_another_when_one_has_ended() -> Result<()> {
+async fn pending_enrolment_streams_are_limited_to_two_per_key() -> Result<()> {
     let (server, machine) = (Server::founded()?, Applicant::new("many")?);
     let mut held = Vec::new();
     for word in ["(pending)", "(pending)", "Unavailable"] {
@@ -151,7 +151,7 @@ async fn a_key_waits_on_two_streams_at_most_and_gets_another_when_one_has_ended(
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn one_node_cannot_take_the_places_of_all() -> Result<()> {
+async fn single_node_cannot_exhaust_connection_slots() -> Result<()> {
     let (server, token) = founded()?;
     let node = async |name| connector(&server, Some(Applicant::new(name)?.admitted(&server, &token).await?.tls()));
     let (greedy, other) = (node("greedy").await?, node("other").await?);
@@ -164,7 +164,7 @@ async fn one_node_cannot_take_the_places_of_all() -> Result<()> {
     send(&server, Listener::Nodes, &other, &[]).await.map(drop)
 }
 
-/// A machine whose statement has 14 KiB and more.
+/// Returns a machine whose enrolment statement is at least 14 KiB.
 fn wordy(name: &str) -> Result<Applicant> {
     let mut machine = Applicant::new(name)?;
     machine.facts.labels = (0..57).map(|number| (format!("l{number}"), "x".repeat(250))).collect();
@@ -173,9 +173,9 @@ fn wordy(name: &str) -> Result<Applicant> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn strangers_write_to_the_log_at_a_rate_and_machines_with_a_token_beside_them_do_not_notice() -> Result<()> {
+async fn unapproved_log_writes_are_rate_limited_but_token_holders_are_not() -> Result<()> {
     let (server, token) = founded()?;
-    // The id of a token is no secret.
+    // The token ID is not secret.
     let guessed = format!("{}{}", &token[..13], "a".repeat(32));
     let (stranger, began, mut kib) = (wordy("stranger")?, Instant::now(), 0);
     for shown in ["", &guessed] {
@@ -195,14 +195,14 @@ async fn strangers_write_to_the_log_at_a_rate_and_machines_with_a_token_beside_t
     for number in 0..10 {
         let machine = wordy(&format!("good-{number}"))?;
         machine.admitted(&server, &token).await?;
-        // As when its certificate has run out.
+        // Enrol again without a token, as after certificate expiry.
         machine.admitted(&server, "").await?;
     }
     Ok(())
 }
 
 #[test]
-fn a_server_uses_no_huge_pages() -> Result<()> {
+fn server_disables_transparent_huge_pages() -> Result<()> {
     let server = Server::founded()?;
     let status = format!("/proc/{}/status", server.process_id().context("it does not run")?);
     ensure!(number_in(&status, "THP_enabled:", "")? == 0);

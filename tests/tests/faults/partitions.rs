@@ -1,10 +1,8 @@
-//! Networks that fail between real servers, and a leader that stands still: a pause, and nothing
-//! else.
+//! Checks that network faults between real servers, and a paused leader, cause only delays.
 //!
-//! Each time operators make tokens and machines come to all servers with one token that is good
-//! once, before, during and after the fault. No acknowledged write is lost, exactly one of the
-//! machines gets in, those who can form a majority go on without the others, and afterwards all
-//! servers serve again.
+//! Before, during and after each fault, clients create tokens, and machines race to enrol on all
+//! servers with one single-use token. No acknowledged write may be lost, and exactly one machine is
+//! admitted. Servers with a quorum keep serving, and all servers recover afterwards.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -16,22 +14,22 @@ use muster_tests::{Fleet, Operators, SOON, eventually, eventually_async};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
-/// Acknowledgements that are waited for before, during and after a fault.
+/// Number of acknowledgements to wait for in each phase of a fault.
 const ACKS: u64 = 15;
 
-/// How long a machine waits for a server that may be cut off.
+/// Enrolment timeout for a server that may be partitioned.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
-async fn who_is_cut_off_acknowledges_nothing_and_the_others_go_on() -> Result<()> {
+async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Result<()> {
     let network = Network::new(3)?;
     let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
     let leader = ground.leader()?;
     ground.begin("the leader is cut off").await?;
     network.set(&Faults::default().cut_off(leader, &others(leader)))?;
     ground.go_on_at(&others(leader)).await?;
-    // A leader that is alone takes the command into its log, and its caller's time runs out.
+    // An isolated leader appends the command to its log, and the caller times out.
     let (late, status) = ground.operators.be_refused(&ground.fleet.servers[leader]).await?;
     ensure!(status.message().starts_with("no server leads"), "{status:?}");
     network.heal()?;
@@ -50,7 +48,7 @@ async fn who_is_cut_off_acknowledges_nothing_and_the_others_go_on() -> Result<()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
-async fn a_network_that_works_one_way_only_does_no_harm() -> Result<()> {
+async fn one_way_partitions_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
     let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
     for (what, severed) in [("nobody hears the leader", 0), ("the leader hears nobody", 1)] {
@@ -77,7 +75,7 @@ async fn a_network_that_works_one_way_only_does_no_harm() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: needs root and nftables"]
-async fn a_network_that_loses_and_delays_packets_costs_time_only() -> Result<()> {
+async fn packet_loss_and_latency_lose_no_writes() -> Result<()> {
     let network = Network::new(3)?;
     let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
     ground.begin("one packet in ten is lost").await?;
@@ -94,7 +92,7 @@ async fn a_network_that_loses_and_delays_packets_costs_time_only() -> Result<()>
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn a_leader_that_stood_still_finds_another_in_its_place_and_follows() -> Result<()> {
+async fn paused_leader_is_replaced_and_resumes_as_follower() -> Result<()> {
     let mut ground = Ground::new(Fleet::of(3)?)?;
     for _ in 0..2 {
         let leader = ground.leader()?;
@@ -117,11 +115,11 @@ fn others(than: usize) -> [usize; 2] {
     [(than + 1) % 3, (than + 2) % 3]
 }
 
-/// A fleet under faults, with all that must hold.
+/// A fleet under fault injection, with the state needed to check its invariants.
 struct Ground {
     fleet: Fleet,
     operators: Operators,
-    /// The fault of the moment.
+    /// Description of the current fault.
     what: String,
     race: Option<Race>,
 }
@@ -136,7 +134,7 @@ impl Ground {
         self.fleet.leader()
     }
 
-    /// All serve, and machines are about to come.
+    /// Checks that all servers serve requests, and prepares the enrolment race.
     async fn begin(&mut self, what: &str) -> Result<()> {
         what.clone_into(&mut self.what);
         self.operators.nothing_is_lost(&self.fleet, &ALL, &format!("before: {what}")).await?;
@@ -147,7 +145,8 @@ impl Ground {
         Ok(())
     }
 
-    /// Under the fault, these servers acknowledge; machines come to all.
+    /// Checks that the `serving` servers acknowledge writes during the fault, while machines try to
+    /// enrol on all servers.
     async fn go_on_at(&mut self, serving: &[usize]) -> Result<()> {
         let (what, began) = (self.what.clone(), Instant::now());
         let race = self.race.as_mut().context("nothing was begun")?;
@@ -164,7 +163,8 @@ impl Ground {
         worked.with_context(|| what)
     }
 
-    /// The fault is gone: all serve, and one machine is in.
+    /// Checks that all servers serve requests after the fault, and that exactly one machine was
+    /// admitted.
     async fn end(&mut self) -> Result<()> {
         let began = Instant::now();
         self.operators.nothing_is_lost(&self.fleet, &ALL, &format!("after: {}", self.what)).await?;
@@ -182,11 +182,11 @@ impl Ground {
     }
 }
 
-/// Machines that come with the same token, which is good once.
+/// Machines that race to enrol with the same single-use token.
 struct Race {
     token: String,
     machines: Vec<Applicant>,
-    /// All who ever got in.
+    /// Indices of all machines that were ever admitted.
     winners: BTreeSet<usize>,
 }
 
@@ -198,8 +198,8 @@ impl Race {
         Ok(Self { token, machines: machines.into_iter().collect::<Result<_>>()?, winners: BTreeSet::new() })
     }
 
-    /// All come at once, one to each server, with the key that it always had; gives how many got no
-    /// answer.
+    /// Enrols all machines concurrently, one per server, each with the same key as before. Returns
+    /// how many got no final response.
     async fn come(&mut self, fleet: &Fleet) -> Result<usize> {
         let (first, second, third) = tokio::join!(self.one(fleet, 0), self.one(fleet, 1), self.one(fleet, 2));
         let mut unanswered = 0;
@@ -217,7 +217,7 @@ impl Race {
     }
 
     async fn one(&self, fleet: &Fleet, number: usize) -> Result<EnrolmentOutcome> {
-        // Large, and moved only once.
+        // Box the large future so that it is moved only once.
         let enrolment = Box::pin(self.machines[number].enrol(&fleet.servers[number], &self.token));
         tokio::time::timeout(ANSWER_WITHIN, enrolment).await?
     }

@@ -1,11 +1,11 @@
-//! Power cuts: whatever was acknowledged is there afterwards.
+//! Checks that acknowledged writes survive power cuts.
 //!
-//! A process proposes through the real consensus on a real disk under a shim that keeps what was
-//! really synchronised. It loses power at a random moment, or at each synchronisation in turn, and
-//! goes on from what is left. Two kinds of cut: see [`Cut`].
+//! A process proposes commands through real Raft on a real disk, under a shim that tracks which
+//! data was synced. It loses power at a random moment, or at each fsync in turn, and restarts from
+//! the surviving data. See [`Cut`] for the 2 kinds of cut.
 //!
-//! `POWER_CUTS` sets the number of cuts, and `POWER_CUT_SEED` repeats a run. The features
-//! `planted-bug-no-fsync` and `planted-bug-no-directory-fsync` make it fail.
+//! `POWER_CUTS` sets the number of cuts, and `POWER_CUT_SEED` reproduces a run. The features
+//! `planted-bug-no-fsync` and `planted-bug-no-directory-fsync` make these tests fail.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,32 +15,32 @@ use muster_server::history::{self, History};
 use muster_state::{Digest, record::AuditRecord};
 use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
 
-/// Acknowledgements seen before the plug is pulled, at most; the actual number is random.
+/// Maximum number of acknowledgements before a power cut. The actual number is random.
 const ACKS_BEFORE_CUT_MAX: u64 = 400;
 
-/// Processes that lose power together.
+/// Number of processes that lose power at the same instant.
 const TOGETHER: usize = 3;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn nothing_acknowledged_is_lost_when_only_synchronised_bytes_survive() {
+fn nothing_acknowledged_is_lost_when_only_synced_data_survives() {
     cut_power_again_and_again(Cut::Strict).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn nothing_acknowledged_is_lost_when_unsynchronised_pages_survive_by_chance() {
+fn nothing_acknowledged_is_lost_when_random_unsynced_pages_survive() {
     cut_power_again_and_again(Cut::Torn).unwrap();
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_power_cut_at_any_of_the_first_synchronisations_leaves_a_server_that_starts() {
+fn server_starts_after_power_cut_at_each_early_fsync() {
     cut_at_each(40).unwrap();
 }
 
 #[test]
-fn processes_that_lose_power_at_the_same_instant_all_keep_what_they_acknowledged() {
+fn simultaneous_power_cuts_keep_acknowledged_writes() {
     cut_all_together().unwrap();
 }
 
@@ -83,7 +83,7 @@ fn cut_power_again_and_again(cut: Cut) -> Result<()> {
     Ok(())
 }
 
-/// Cuts the power at each of the first synchronisations of a start.
+/// Cuts the power at each of the first `first` fsyncs after startup, and checks recovery.
 fn cut_at_each(first: u64) -> Result<()> {
     let mut chance = Chance::new();
     let mut mains = Mains::new()?;
@@ -145,7 +145,7 @@ fn cut_all_together() -> Result<()> {
     Ok(())
 }
 
-/// The test runs itself as the writer, because the shim must be preloaded into a process.
+/// The test re-executes itself as the writer, because the shim must be preloaded into a process.
 #[test]
 fn audit_records_survive_a_power_cut() -> Result<()> {
     const WRITER: &str = "AUDIT_WRITER_DATA_DIR";
@@ -163,7 +163,7 @@ fn audit_records_survive_a_power_cut() -> Result<()> {
     if let Some(data_dir) = std::env::var_os(WRITER) {
         let history = open(Path::new(&data_dir));
         records.chunks(1).try_for_each(|record| history.keep_audit_records(record))?;
-        // sled would sync when it is dropped.
+        // Skip the destructor, because sled syncs on drop.
         std::mem::forget(history);
         return Ok(());
     }

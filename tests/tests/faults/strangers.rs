@@ -1,5 +1,5 @@
-//! One address that opens connections by the thousand and asks for nothing keeps nobody else out,
-//! and nobody who is behind that address too.
+//! Checks that 1,000 idle connections from one address do not lock out other clients, including
+//! clients behind the same address.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -18,21 +18,20 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-/// What one address may hold against a server.
+/// Number of idle connections opened from one attacking address.
 const CONNECTIONS: usize = 1_000;
-/// What one address holds while others behind it want in.
+/// Number of idle connections when legitimate clients share the attacker's address.
 const BESIDE: usize = 400;
-/// Machines at another address that get in meanwhile, at least.
+/// Minimum number of machines from another address that must connect during the attack.
 const MACHINES: usize = 40;
-/// A machine that hears nothing for so long tries again, as agents do.
+/// Timeout after which a machine retries, as agents do.
 const GIVES_UP_AFTER: Duration = Duration::from_secs(10);
-/// An honest machine may take so much longer than without them: the two processors also work for
-/// the strangers.
+/// Maximum extra latency for a legitimate client. The attackers run on the same 2 CPUs.
 const SLOWER_MAX: Duration = Duration::from_secs(3);
-/// The first frames of HTTP/2: its greeting, and settings that say nothing.
+/// The HTTP/2 connection preface and an empty SETTINGS frame.
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-/// How far a stranger's connection goes before it falls silent.
+/// The stage at which an attacking connection goes idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Until {
     Connected,
@@ -42,10 +41,10 @@ enum Until {
     HttpBegun,
 }
 
-/// Strangers at one address; each opens its connection anew when it is closed.
+/// Attacking clients at one address. Each reconnects when its connection is closed.
 struct Strangers {
     held: Arc<AtomicUsize>,
-    /// Connections that the server has closed.
+    /// Number of connections that the server has closed.
     closed: Arc<AtomicUsize>,
     _at_work: JoinSet<()>,
 }
@@ -61,7 +60,7 @@ impl Strangers {
             let (held, closed, tls) = (held.clone(), closed.clone(), tls.clone());
             at_work.spawn(async move {
                 loop {
-                    // Whatever becomes of it, there is another one.
+                    // Reconnect regardless of the result.
                     let _ = hold(from, to, until, &tls, &held).await;
                     closed.fetch_add(1, Ordering::Relaxed);
                     tokio::time::sleep(Duration::from_millis(50)).await;
@@ -71,7 +70,7 @@ impl Strangers {
         Ok(Self { held, closed, _at_work: at_work })
     }
 
-    /// Waits until most of them have their connection, as far as the server lets them.
+    /// Waits until a quarter of `CONNECTIONS` are open and the count has stopped growing.
     async fn settle(&self) -> Result<()> {
         let mut before = 0;
         let most = async || {
@@ -82,7 +81,7 @@ impl Strangers {
         eventually_async("the strangers' connections", WHILE, most).await
     }
 
-    /// Waits until the server has closed so many of them.
+    /// Waits until the server has closed `count` connections.
     async fn until_closed(&self, count: usize) -> Result<()> {
         let closed = async || {
             let closed = self.closed.load(Ordering::Relaxed);
@@ -129,7 +128,7 @@ async fn secured(stream: TcpStream, tls: &Arc<ClientConfig>) -> Result<tokio_rus
     Ok(TlsConnector::from(tls.clone()).connect(name()?, stream).await?)
 }
 
-/// Says nothing more until the other end has had enough.
+/// Keeps the connection idle until the server closes it.
 async fn silent(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Result<()> {
     held.fetch_add(1, Ordering::Relaxed);
     let mut ignored = [0; 4096];
@@ -138,7 +137,7 @@ async fn silent(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Resul
     Ok(())
 }
 
-/// A server, and a token for machines.
+/// Starts a server and returns it with an enrolment token.
 fn founded() -> Result<(Server, String)> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
@@ -146,8 +145,8 @@ fn founded() -> Result<(Server, String)> {
     Ok((server, made["token"].as_str().context("no token was printed")?.to_owned()))
 }
 
-/// Machines of one address, one after the other, until the future is dropped: each makes its
-/// connection and waits for the server's first word on it. Counts those that got in.
+/// Connects repeatedly from one address until the future is dropped. Increments `got_in` for each
+/// connection on which the server responds.
 async fn come_from(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>, got_in: &AtomicUsize) {
     let machine = async || {
         let socket = TcpSocket::new_v4()?;
@@ -165,9 +164,11 @@ async fn come_from(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>,
     }
 }
 
-/// How many machines of an address get in, and how many of another one, during the whole life of
-/// the strangers' connections: those come in bursts, and a shorter look may see nothing else. Both
-/// addresses have the same processors, however busy those are.
+/// Returns how many machines connect from `from` and from `other` over the full lifetime of the
+/// attacking connections.
+///
+/// Attacking connections arrive in bursts, so a shorter sample could be skewed. Both addresses
+/// share the same CPUs, so host load affects them equally.
 async fn get_in_beside(
     from: Ipv4Addr,
     other: Ipv4Addr,
@@ -193,7 +194,7 @@ async fn get_in_beside(
     Ok((here.load(Ordering::Relaxed), there.load(Ordering::Relaxed)))
 }
 
-/// How long an honest machine takes to get its certificate.
+/// Enrols a legitimate machine and returns the time it took to get its certificate.
 async fn enrolled(server: &Server, token: &str, name: &str) -> Result<Duration> {
     let (machine, began) = (Applicant::new(name)?, Instant::now());
     machine.admitted(server, token).await?;
@@ -202,12 +203,13 @@ async fn enrolled(server: &Server, token: &str, name: &str) -> Result<Duration> 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn a_machine_enrols_as_usual_while_one_address_holds_a_thousand_connections_and_asks_for_nothing() -> Result<()> {
+async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
     let (server, token) = founded()?;
     let usual = enrolled(&server, &token, "usual").await?;
     let stages = [Until::Connected, Until::HandshakeBegun, Until::HandshakeDone, Until::HttpBegun];
     for (number, until) in (1..).zip(stages) {
-        // One address after the other, so that none is remembered for what the one before did.
+        // Use a new address for each stage, so that server state from the previous stage has no
+        // effect.
         let from = Ipv4Addr::new(127, 66, 0, number);
         let strangers = Strangers::begin(from, &server, Listener::Enrolment, until, CONNECTIONS)?;
         strangers.settle().await?;
@@ -221,10 +223,10 @@ async fn a_machine_enrols_as_usual_while_one_address_holds_a_thousand_connection
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn machines_get_in_as_usual_although_their_own_address_holds_connections_that_stop_half_way() -> Result<()> {
+async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Result<()> {
     let (server, token) = founded()?;
     for (number, until) in (1..).zip([Until::Connected, Until::HalfSaid, Until::HandshakeBegun]) {
-        // The address that this host takes by itself: an agent does, too.
+        // Use the host's default source address, as an agent does.
         let from = Ipv4Addr::UNSPECIFIED;
         let strangers = Strangers::begin(from, &server, Listener::Enrolment, until, BESIDE)?;
         strangers.settle().await?;
@@ -238,7 +240,7 @@ async fn machines_get_in_as_usual_although_their_own_address_holds_connections_t
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn operators_are_served_while_their_own_address_and_another_hold_connections_without_a_certificate() -> Result<()>
+async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<()>
 {
     let (server, _) = founded()?;
     let hostile = |from| Strangers::begin(from, &server, Listener::Operators, Until::Connected, CONNECTIONS);

@@ -1,9 +1,10 @@
-//! Connections are opened in one place, which tries all addresses of a name and says what failed.
+//! Checks that only `muster-dial` opens connections. It tries every address of a host name and
+//! reports each failure.
 
 use super::rust::{code, without_tests};
 use super::{assert_none, shipped};
 
-/// The ways to resolve a name or to open a connection, also those of hyper and tonic.
+/// Source patterns that resolve a name or open a connection, including those of hyper and tonic.
 const WAYS: [&str; 8] = [
     "TcpStream::connect",
     "TcpSocket::new",
@@ -15,12 +16,12 @@ const WAYS: [&str; 8] = [
     "Client::connect(",
 ];
 
-/// Who else names one of them, and why.
+/// Paths that may contain these patterns, each with a reason.
 const EXEMPT: [(&str, &str); 2] =
     [("proto/src/generated/", "tonic writes a `connect` that nobody calls"), ("server/src/app/sockets.rs", "listens")];
 
 #[test]
-fn nobody_but_the_dial_package_opens_a_connection() {
+fn only_dial_package_opens_connections() {
     let mut found = Vec::new();
     for file in shipped().into_iter().filter(|file| !EXEMPT.iter().any(|(path, _)| file.path.starts_with(path))) {
         let code: String = without_tests(&code(&file.text)).split_whitespace().collect();

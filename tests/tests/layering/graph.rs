@@ -1,5 +1,5 @@
-//! Who depends on whom, as cargo resolves it for Linux. Never touches the network if the registry's
-//! cache has what is needed.
+//! Queries the dependency graph as Cargo resolves it for Linux. Works offline if the registry cache
+//! is complete.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -8,11 +8,12 @@ use muster_tests::repository::root;
 
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 
-/// Names of all packages below `package`, itself included. `edges` is as for `cargo tree --edges`.
+/// Returns the names of `package` and its transitive dependencies. `edges` is passed to `cargo tree
+/// --edges`.
 pub(crate) fn below(package: &str, edges: &str) -> BTreeSet<String> {
     let arguments = ["--package", package, "--edges", edges];
     let mut failure = String::new();
-    // Without the network first: it is all there once the tests were built.
+    // Try offline first: building the tests has normally filled the cache.
     for network in [&["--offline"][..], &[]] {
         let output = Command::new(env!("CARGO"))
             .args(["tree", "--locked", "--target", TARGET, "--prefix", "none", "--format", "{p}"])

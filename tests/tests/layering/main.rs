@@ -13,49 +13,50 @@ use muster_tests::repository::{Tracked, all, rust};
 
 use self::rust::{code, modules_entered, names, test_modules, without_tests};
 
-/// Rooms of the server and which others each may enter. A room is a top module of `muster-server`,
-/// a package below `server/`, or one of the modules that [`OWN_ROOMS`] names. Nothing else is
-/// allowed, and a new room needs a row. Journeys go downwards: main, app, api, operations, then
-/// consensus, pki and seal; storage is the ground.
+/// The server's components, each with the components that it may depend on.
+///
+/// A component is a top-level module of `muster-server`, a package under `server/`, or a module
+/// listed in [`OWN_ROOMS`]. All other dependencies are forbidden, and a new component needs a row.
+/// Dependencies point downwards: main, app, api, operations, then consensus, pki and seal, with
+/// storage at the bottom.
 const ROOMS: &[(&str, &str)] = &[
-    // The top: programs and the composition root.
+    // Top layer: entry points and the composition root.
     ("main", "app cli foreground host joining offline rehearse"),
     ("foreground", "app cli config logging operations"),
     ("rehearse", "cli config logging web"),
-    // A host that asks to become a server, in the command line's manners. `consensus`: it reads the
-    // log of a fleet that it leaves.
+    // Joins a host to the fleet as a server, with CLI-style output. `consensus`: reads the log of
+    // the fleet that the host leaves.
     ("joining", "cli clock config consensus identity logging pki seal storage"),
-    // Measures a host for `muster doctor`. `app`: whether a start would be refused.
+    // Host checks for `muster doctor`. `app`: checks whether the server would refuse to start.
     ("host", "app cli config identity"),
-    // Works on the disk of a server that does not run, so that neither app nor consensus is there.
+    // Operates on the data directory of a stopped server.
     ("offline", "backup cli clock config consensus history identity logging operations storage"),
-    // `cli`: the first operator's context is written in the command line's own form.
+    // `cli`: writes the first user's context in the CLI's format.
     (
         "app",
         "agreement api boot cli clock conductor config consensus dashboard discovery history identity joining kubernetes ledger membership \
          operations peers pki releases seal sessions sign_in storage web",
     ),
-    // The client side: a stranger to everything that a server does. `pki`: an import is checked
-    // before anything is sent.
+    // The client, which must not depend on server logic. `pki`: validates an import before sending
+    // it.
     ("cli", "audit backup kubeadm pki suggestion"),
-    // What a server does.
-    // `kubernetes`: a cluster is looked at before it is brought in.
+    // Server logic. `kubernetes`: inspects a cluster before importing it.
     ("api", "backup clock kubeadm kubernetes ledger operations peers pki releases sessions sign_in web"),
-    // Above the api: a browser's calls are its operator's, made from inside. `cli`: the pages are
-    // the command line's own.
+    // Above `api`: makes in-process calls on behalf of the signed-in user. `cli`: shares the CLI's
+    // pages.
     ("dashboard", "api cli operations sign_in web"),
-    // Beside the api: HTTP for stock kubeadm, and for machines that boot.
+    // Same layer as `api`: HTTP endpoints for unmodified kubeadm and for network boot.
     ("discovery", "kubeadm operations pki web"),
     ("boot", "config operations releases web"),
     ("membership", "ledger operations"),
     ("agreement", "ledger process"),
     ("history", "ledger process"),
     ("conductor", "clock kubeadm ledger operations sessions"),
-    // The client of Kubernetes and etcd: beside the conductor, and the only room that names `kube`.
-    // `peers` and `sessions`: it claims an agent's tunnel from the server that holds it.
+    // The Kubernetes and etcd client. Same layer as `conductor`, and the only component that uses
+    // `kube`. `peers` and `sessions`: claims an agent's tunnel from the server that holds it.
     ("kubernetes", "clock kubeadm ledger operations peers pki sessions"),
     ("operations", "audit backup clock history kubeadm ledger peers pki releases seal sessions sign_in"),
-    // What it does it with.
+    // Infrastructure.
     ("ledger", "consensus process web"),
     ("peers", "consensus process sessions web"),
     ("consensus", "process storage"),
@@ -64,15 +65,15 @@ const ROOMS: &[(&str, &str)] = &[
     ("backup", "seal"),
     ("audit", ""),
     ("storage", "process"),
-    // The process itself, and the one seam for the simulation.
+    // Process-level services, and the only injection point for the simulation.
     ("process", ""),
     ("seal", ""),
     ("kubeadm", "seal"),
     ("sessions", ""),
     ("releases", ""),
     ("sign_in", "web"),
-    // What surrounds it. `web` is entered for metrics and traces, as `tracing` is for logs. `pki`:
-    // when a web certificate runs out.
+    // Cross-cutting components. Others use `web` for metrics and traces. `pki`: reads the expiry of
+    // a web certificate.
     ("web", "clock pki"),
     ("logging", "config web"),
     ("config", "suggestion"),
@@ -80,7 +81,8 @@ const ROOMS: &[(&str, &str)] = &[
     ("suggestion", ""),
 ];
 
-/// Packages below the server that are rooms, and their modules that are rooms of their own.
+/// Packages under `server/` that are components, each with its modules that count as separate
+/// components.
 const OWN_ROOMS: &[(&str, &[&str])] = &[
     ("storage", &["process"]),
     ("consensus", &[]),
@@ -93,9 +95,9 @@ fn rooms_below(room: &str) -> Option<BTreeSet<&'static str>> {
     ROOMS.iter().find(|(name, _)| *name == room).map(|(_, below)| below.split_whitespace().collect())
 }
 
-/// Where protobuf's generated types may be named. Conversions live in the `wire` folders; the rest
-/// of the api and of the agent's session names requests and replies because tonic's traits and
-/// clients do.
+/// Paths that may use generated protobuf types, each with a reason. Conversions live in the `wire`
+/// directories. The rest of the API and the agent's session use request and response types because
+/// tonic's traits and clients require them.
 const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
     ("server/src/api/", "tonic's services; conversions in api/wire"),
@@ -126,8 +128,7 @@ fn assert_none(what: &str, offenders: Vec<String>) {
     assert!(offenders.is_empty(), "{what}:\n  {}", offenders.join("\n  "));
 }
 
-/// Sources that end up in a program: no tests, no benches, no modules that are declared for tests
-/// only.
+/// Returns the production sources, excluding tests, benchmarks and test-only modules.
 fn shipped() -> Vec<Tracked> {
     let all = rust();
     let mut for_tests: Vec<String> = Vec::new();
@@ -149,14 +150,14 @@ fn shipped() -> Vec<Tracked> {
     all.into_iter().filter(|file| !is_for_tests(&file.path)).collect()
 }
 
-/// The room of a module: `None` stands for the server's own package.
+/// Returns the component that a module belongs to. A `package` of `None` means `muster-server`.
 fn room_of<'a>(package: Option<&'a str>, module: &'a str) -> &'a str {
     let own = OWN_ROOMS.iter().find(|(name, _)| package == Some(name)).map(|(_, own)| *own);
     package.filter(|_| !own.is_some_and(|own| own.contains(&module))).unwrap_or(module)
 }
 
-/// Package and top module of a file below `server/`; none for the tops of packages, which only say
-/// what they hold.
+/// Returns the package and top-level module of a file under `server/`. Returns `None` for `lib.rs`,
+/// which only declares modules, and for packages that are not components.
 fn place_of(path: &str) -> Option<(Option<&str>, &str)> {
     let inside = path.strip_prefix("server/")?;
     let (package, module) = match inside.strip_prefix("src/") {
@@ -168,7 +169,7 @@ fn place_of(path: &str) -> Option<(Option<&str>, &str)> {
     is_room.then_some((package, module))
 }
 
-/// The rooms that the code of a package names.
+/// Returns the components that `code`, a source file of `package`, refers to.
 fn rooms_entered(package: Option<&str>, code: &str) -> BTreeSet<String> {
     let inside = modules_entered(code, "crate").into_iter().map(|module| room_of(package, &module).to_owned());
     let others = OWN_ROOMS.iter().flat_map(|(other, _)| {
@@ -183,7 +184,7 @@ fn foreign(packages: &BTreeSet<String>, banned: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn the_replicated_state_cannot_do_io() {
+fn state_crate_has_no_io_dependencies() {
     let packages = graph::below("muster-state", "normal,build");
     assert!(packages.contains("serde"), "{packages:?}");
     let banned = [
@@ -209,7 +210,7 @@ fn the_replicated_state_cannot_do_io() {
 }
 
 #[test]
-fn the_agent_stays_small_and_knows_nothing_of_the_server() {
+fn agent_has_no_server_or_heavyweight_dependencies() {
     let packages = graph::below("muster-agent", "normal,build");
     assert!(packages.contains("tonic"), "{packages:?}");
     let banned = ["kube", "k8s-openapi", "openraft", "sled", "axum-server", "muster-server", "muster-state"];
@@ -217,7 +218,7 @@ fn the_agent_stays_small_and_knows_nothing_of_the_server() {
 }
 
 #[test]
-fn contracts_and_trust_know_neither_server_nor_agent() {
+fn proto_and_trust_crates_do_not_depend_on_server_or_agent() {
     for package in ["muster-proto", "muster-trust"] {
         let packages = graph::below(package, "normal,build");
         let banned = ["muster-server", "muster-state", "muster-agent", "openraft", "sled", "kube"];
@@ -225,17 +226,17 @@ fn contracts_and_trust_know_neither_server_nor_agent() {
     }
 }
 
-/// Each of these costs every first build seconds, and no program needs it. The last two come back
-/// with `cargo update`: CONTRIBUTING.md says what to do then.
+/// Each of these crates adds seconds to a clean build, and no binary needs them. `cargo update` can
+/// reintroduce the last 2; see CONTRIBUTING.md for the fix.
 #[test]
-fn the_programs_are_built_without_code_generators_and_other_slow_tools() {
+fn binaries_do_not_depend_on_code_generators_or_slow_crates() {
     let packages = graph::below("muster-server", "normal,build");
     assert!(packages.contains("muster-agent"), "{packages:?}");
     let banned = ["protox", "prost-build", "pbjson-build", "object", "darling"];
     assert_none("the programs depend on", foreign(&packages, &banned));
 }
 
-/// `::sled::Db`, which needs no `use`.
+/// Checks whether `text` refers to the crate by an absolute path, such as `::sled::Db`.
 fn names_the_crate(text: &str, name: &str) -> bool {
     let text = code(text);
     let inside_a_path = |before: &str| before.ends_with(|last: char| last.is_alphanumeric() || last == '_');
@@ -243,14 +244,14 @@ fn names_the_crate(text: &str, name: &str) -> bool {
 }
 
 #[test]
-fn sled_is_named_by_the_file_that_keeps_something_in_it() {
+fn sled_is_used_only_by_history_module() {
     let names_it = |file: &Tracked| names(&code(&file.text), "sled::") || names_the_crate(&file.text, "sled");
     let found: Vec<_> = rust().into_iter().filter(names_it).map(|file| file.path).collect();
     assert_eq!(found, ["server/src/history.rs"]);
 }
 
 #[test]
-fn the_kubernetes_client_is_named_in_one_room() {
+fn kube_client_is_used_only_by_kubernetes_module() {
     for client in ["kube", "k8s_openapi"] {
         let names_it =
             |file: &Tracked| names(&code(&file.text), &format!("{client}::")) || names_the_crate(&file.text, client);
@@ -265,7 +266,7 @@ fn the_kubernetes_client_is_named_in_one_room() {
 }
 
 #[test]
-fn every_room_of_the_server_enters_only_those_below_it() {
+fn server_components_use_only_allowed_dependencies() {
     let mut offenders = Vec::new();
     for file in &shipped() {
         let Some((package, module)) = place_of(&file.path) else { continue };
@@ -282,9 +283,9 @@ fn every_room_of_the_server_enters_only_those_below_it() {
 }
 
 #[test]
-fn the_table_of_rooms_has_no_circle() {
+fn component_dependency_table_has_no_cycles() {
     let mut done: BTreeSet<&str> = BTreeSet::new();
-    // Each round takes those rooms that enter only finished ones.
+    // Each round resolves the components whose dependencies are all resolved.
     for _ in ROOMS {
         let next: Vec<&str> = ROOMS
             .iter()
@@ -299,7 +300,7 @@ fn the_table_of_rooms_has_no_circle() {
 }
 
 #[test]
-fn wire_types_stop_at_the_edge() {
+fn protobuf_types_are_used_only_in_allowed_paths() {
     let offenders = shipped()
         .into_iter()
         .filter(|file| !WIRE_TYPES.iter().any(|(place, _)| file.path.starts_with(place)))
@@ -310,9 +311,9 @@ fn wire_types_stop_at_the_edge() {
 }
 
 #[test]
-fn every_package_takes_the_lints_of_the_workspace() {
-    // Generated code fills muster-proto, and lints of ours would be about tonic's style; `unsafe`
-    // does not occur in it either.
+fn every_package_inherits_workspace_lints() {
+    // muster-proto is mostly generated code, so the lints would only flag tonic's style. It
+    // contains no `unsafe`.
     let exempt = ["proto/Cargo.toml"];
     let manifests: Vec<Tracked> = all().into_iter().filter(|file| file.path.ends_with("/Cargo.toml")).collect();
     assert!(manifests.len() >= 6, "{}", manifests.len());
@@ -329,7 +330,7 @@ fn every_package_takes_the_lints_of_the_workspace() {
 }
 
 #[test]
-fn no_default_feature_plants_a_bug() {
+fn no_package_has_default_features() {
     for file in all().into_iter().filter(|file| file.path.ends_with("Cargo.toml")) {
         let manifest: toml::Table = file.text.parse().unwrap();
         let default = manifest.get("features").and_then(|features| features.get("default"));

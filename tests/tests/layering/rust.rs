@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-/// The text with every comment, string and character literal blanked; line breaks stay where they
-/// are.
+/// Replaces every comment, string literal and character literal with spaces. Preserves line breaks.
 pub(crate) fn code(text: &str) -> String {
     let source: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
@@ -21,7 +20,7 @@ pub(crate) fn code(text: &str) -> String {
     out
 }
 
-/// Where the comment or literal that begins at `at` ends; `at` itself if none does.
+/// Returns the end of the comment or literal that starts at `at`, or `at` if none starts there.
 fn literal_end(source: &[char], at: usize) -> usize {
     let next = source.get(at + 1).copied();
     match source[at] {
@@ -70,7 +69,8 @@ fn quoted_end(source: &[char], from: usize, quote: char) -> usize {
     source.len()
 }
 
-/// `from` is behind the `r`. `None` for a raw identifier.
+/// Returns the end of a raw string, or `None` for a raw identifier. `from` is the position after
+/// the `r`.
 fn raw_string_end(source: &[char], from: usize) -> Option<usize> {
     let quote = find(source, from, |c| c != '#');
     if source.get(quote) != Some(&'"') {
@@ -81,12 +81,12 @@ fn raw_string_end(source: &[char], from: usize) -> Option<usize> {
     Some((quote + 1..source.len()).find(closes).map_or(source.len(), |at| at + 1 + hashes))
 }
 
-/// `code` without its `#[cfg(test)]` modules, blanked; line breaks stay.
+/// Replaces the `#[cfg(test)]` items in `code` with spaces. Preserves line breaks.
 pub(crate) fn without_tests(code: &str) -> String {
     let mut out = code.to_owned();
     while let Some(start) = out.find("#[cfg(test)]") {
         let rest = &out[start..];
-        // A module with a body, or `mod tests;` and the like.
+        // The item ends either with a block or with a semicolon, as in `mod tests;`.
         let end = match (rest.find('{'), rest.find(';')) {
             (Some(open), semicolon) if semicolon.is_none_or(|semicolon| open < semicolon) => {
                 start + block_end(&rest[open..]).map_or(rest.len(), |length| open + length)
@@ -100,9 +100,9 @@ pub(crate) fn without_tests(code: &str) -> String {
     out
 }
 
-/// Names of the modules in files of their own that `code` declares for tests only.
+/// Returns the names of the test-only modules that `code` declares in separate files.
 pub(crate) fn test_modules(code: &str) -> Vec<String> {
-    // Those that other packages' tests use as well have a feature.
+    // Modules shared with other packages' tests use `cfg(any(test, feature))`.
     let code = code.replace("#[cfg(any(test,", "#[cfg(test)]");
     let declared = code.split("#[cfg(test)]").skip(1).filter_map(|rest| {
         let declaration =
@@ -113,7 +113,7 @@ pub(crate) fn test_modules(code: &str) -> Vec<String> {
     declared.collect()
 }
 
-/// Length in bytes of the block that `code` begins with.
+/// Returns the length in bytes of the block at the start of `code`.
 fn block_end(code: &str) -> Option<usize> {
     let mut depth = 0_usize;
     for (at, c) in code.char_indices() {
@@ -131,7 +131,7 @@ fn block_end(code: &str) -> Option<usize> {
     None
 }
 
-/// Where `word` stands alone.
+/// Returns the offsets at which `word` occurs as a whole word.
 fn words<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
     let part = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(word)
@@ -139,17 +139,17 @@ fn words<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
         .filter(move |at| !code[..*at].ends_with(part) && !code[at + word.len()..].starts_with(part))
 }
 
-/// Whether `code` names `path` (as in `muster_proto`) as a word of its own.
+/// Checks whether `code` contains `path` (such as `muster_proto`) as a whole word.
 pub(crate) fn names(code: &str, path: &str) -> bool {
     words(code, path).next().is_some()
 }
 
-/// The top modules of `package` (`crate` for its own) that `code` reaches, in `use` lines of any
-/// shape and in paths.
+/// Returns the top-level modules of `package` that `code` refers to in `use` declarations and
+/// paths. Pass `crate` for the code's own package.
 pub(crate) fn modules_entered(code: &str, package: &str) -> BTreeSet<String> {
     let mut modules = BTreeSet::new();
     for at in words(code, package) {
-        // `pub(crate)` and `pub(in crate::x)` say who may see something, not what it needs.
+        // `pub(crate)` and `pub(in crate::x)` declare visibility, not dependencies.
         let before = code[..at].trim_end();
         let Some(path) = code[at + package.len()..].trim_start().strip_prefix("::") else { continue };
         if before.ends_with("(in") || before.ends_with("( in") {
@@ -169,7 +169,7 @@ fn first_word(path: &str) -> Option<String> {
     (!word.is_empty()).then_some(word)
 }
 
-/// The first word of each item of a `use` group, up to the brace that closes it.
+/// Returns the first word of each item in a `use` group, up to the group's closing brace.
 fn first_words(group: &str) -> Vec<String> {
     let mut depth = 0_usize;
     let mut starts = vec![0];
@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn comments_and_literals_are_blanked_and_lines_stay() {
+    fn blanking_comments_and_literals_preserves_line_breaks() {
         let text = "a // x {\nb /* /* \n} */ */ c\n\"q\\\"{\" 'd' '\\'' '{' r#\"\"}\"# br\"}\" e<'f> r#g";
         let code = code(text);
         assert_eq!(code.matches('\n').count(), text.matches('\n').count());
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn rooms_are_seen_in_every_shape_of_use() {
+    fn modules_are_detected_in_every_form_of_use() {
         let text = "use crate::api::x;\nuse crate::{\n  cli::{a, b::c},\n  seal,\n};\nlet y = crate::pki::z();\n\
                     pub(crate) fn f() {}\npub(in crate::hidden) fn g() {}\nuse other::crate_name;";
         let rooms: Vec<String> = modules_entered(&code(text), "crate").into_iter().collect();
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_only_for_tests_does_not_count() {
+    fn test_only_code_is_ignored() {
         let text =
             "use crate::a;\n#[cfg(test)]\nmod tests {\n  use crate::b;\n}\n#[cfg(test)]\nmod more;\nuse crate::c;";
         let rooms: Vec<String> = modules_entered(&without_tests(&code(text)), "crate").into_iter().collect();
@@ -223,13 +223,13 @@ mod tests {
     }
 
     #[test]
-    fn modules_for_tests_in_files_of_their_own_are_found() {
+    fn test_modules_in_separate_files_are_found() {
         let text = "mod a;\n#[cfg(test)]\nmod fixture;\n#[cfg(test)]\npub(crate) mod b;\n#[cfg(test)]\nmod tests {\n  mod c;\n}";
         assert_eq!(test_modules(&code(text)), ["fixture", "b"]);
     }
 
     #[test]
-    fn a_name_counts_only_as_a_word() {
+    fn name_matches_only_whole_words() {
         assert!(names("use muster_proto::x;", "muster_proto"));
         assert!(!names("use muster_protocol::x;", "muster_proto"));
     }

@@ -1,5 +1,5 @@
-//! Who is let in and who is thrown out, with the real programs: a claim gets no keys, and no
-//! command that Muster prints removes a machine that works.
+//! Tests node admission and removal with the real binaries. An unverified claim never yields
+//! cluster keys, and no command that Muster suggests removes a working machine.
 
 mod keys;
 mod leaving;
@@ -13,7 +13,7 @@ use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, Machine, Server, ServerSettings, WHILE, eventually};
 use serde_json::Value;
 
-/// A server with cluster `prod`, whose one control plane `cp-1` is Ready.
+/// A server with the cluster `prod`, whose only control plane `cp-1` is Ready.
 struct Site {
     server: Server,
     control_plane: Machine,
@@ -57,7 +57,7 @@ impl Site {
         Ok(site)
     }
 
-    /// Types a command that must succeed; gives all that it said.
+    /// Runs a command that must succeed. Returns its stdout and stderr.
     fn run(&self, line: &str) -> Result<String> {
         let args = words(line.trim_start_matches("muster "));
         let said = self.muster(&args)?;
@@ -65,7 +65,8 @@ impl Site {
         Ok(said.stdout + &said.stderr)
     }
 
-    /// Types a command that must fail, and say that; gives all that it said.
+    /// Runs a command that must fail with a message containing `why`. Returns its stdout and
+    /// stderr.
     fn refused(&self, line: &str, why: &str) -> Result<String> {
         let said = self.muster(&words(line))?;
         let all = said.stdout + &said.stderr;
@@ -82,7 +83,7 @@ impl Site {
         Ok(machine)
     }
 
-    /// A worker of that name that is Ready.
+    /// Starts a worker named `name` and waits until it is Ready.
     fn worker(&self, name: &str) -> Result<Machine> {
         let token = self.token(&format!("--cluster prod --pool worker --node {name}"))?;
         let machine = self.boot(self.machine(name)?, Some(&token))?;
@@ -105,7 +106,7 @@ impl Site {
         self.node(name, |node| node["name"] == name && node["phase"] == "Ready" && node["connected"] == true)
     }
 
-    /// The machine's entry in the queue, once there is a command for it.
+    /// Waits until the machine's queue entry suggests an approve command, and returns the entry.
     fn waiting(&self, machine: &Machine) -> Result<Value> {
         let key = machine.fingerprint_soon()?;
         self.node(machine.name(), |node| node["keyFingerprint"] == key && text(node, "next").contains("approve"))

@@ -1,8 +1,9 @@
-//! A fleet of three servers and eight machines lives through a bad year: wrong clocks, a weekend, a
-//! broken disk, new addresses, 400 days in the dark, and the power is cut in each of them.
+//! Runs a fleet of 3 servers and 8 machines through a series of failures: wrong clocks, a weekend
+//! shutdown, a failed disk, new addresses and 400 days without power. Each stage includes a power
+//! cut.
 //!
-//! Every machine is Ready at the end, and has joined its cluster once. Nobody types anything but
-//! what a screen has said.
+//! At the end, every machine must be Ready and must have joined its cluster exactly once. Recovery
+//! follows only the instructions that Muster prints.
 
 use std::fs;
 
@@ -13,7 +14,7 @@ use muster_tests::{
     eventually,
 };
 
-/// From 1970 to the day on which a run begins, less a day.
+/// Returns the seconds since the Unix epoch, minus 1 day.
 fn since_1970() -> Result<i64> {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
     Ok(i64::try_from(now.as_secs())? - DAY)
@@ -21,7 +22,7 @@ fn since_1970() -> Result<i64> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn every_machine_is_ready_after_a_bad_year() -> Result<()> {
+fn machines_stay_ready_through_clock_power_disk_and_network_faults() -> Result<()> {
     let mut year = Year::founded_in_1970()?;
     year.join(3).context("machines that join in 1970")?;
     year.clocks_are_put_right().context("clocks put right")?;
@@ -34,13 +35,13 @@ fn every_machine_is_ready_after_a_bad_year() -> Result<()> {
     year.nothing_was_done_twice()
 }
 
-/// A site: servers, machines, the clock on all of their boards, and the power.
+/// The test site: servers, machines, their shared clock and the simulated power supply.
 struct Year {
     fleet: Fleet,
     clock: Clock,
     mains: Mains,
     chance: Chance,
-    /// Where machines were told to ask on the first day. Nobody ever tells them anything else.
+    /// The enrolment endpoint that machines were originally configured with. It is never updated.
     endpoint: EnrolmentEndpoint,
     cluster: ClusterFile,
     machines: Vec<Machine>,
@@ -68,10 +69,11 @@ impl Year {
         Ok(Self { fleet, clock, mains, chance: Chance::new(), endpoint, cluster, machines: Vec::new() })
     }
 
-    /// Lines are printed for machines that have none that is good, and pasted on the next ones,
-    /// until there are `count`; the power is cut while they join.
+    /// Issues join commands and runs them on new machines until there are `count` machines. Cuts
+    /// the power while they join.
     fn join(&mut self, count: usize) -> Result<()> {
-        // The state's time, by which the earlier tokens expire, follows corrected clocks with a delay.
+        // Tokens expire by the replicated state's time, which follows a clock correction with a
+        // delay.
         let lines = eventually("new lines", WHILE, || match self.cluster.apply(&self.fleet.servers[0]) {
             Ok(lines) if !lines.is_empty() => Ok(lines),
             other => Err(format!("{other:?}")),
@@ -105,7 +107,8 @@ impl Year {
         self.all_are_ready()
     }
 
-    /// Its disk broke. What to do about it stands in its own log.
+    /// Destroys the leader's data directory, then replaces the server by following the instructions
+    /// in its log.
     fn a_server_is_replaced_on_its_own_machine(&mut self) -> Result<()> {
         let number = self.fleet.leader()?;
         self.fleet.servers[number].kill()?;
@@ -125,8 +128,7 @@ impl Year {
         self.all_are_ready()
     }
 
-    /// All servers have other addresses on the same day; machines find them by what they were told
-    /// before.
+    /// Moves every server to a new address. Machines must find them without being reconfigured.
     fn the_network_is_renumbered(&mut self) -> Result<()> {
         for number in 0..3 {
             self.fleet.servers[number].stop()?;
@@ -153,8 +155,8 @@ impl Year {
         self.all_are_ready()
     }
 
-    /// The leader's leaps while it leads. Nothing ends by it, and the list of servers says whose
-    /// clock it is. The operator sits at the first server, whose clock stays right.
+    /// Moves the leader's clock 30 days ahead. Nothing may expire, and the server list must report
+    /// the offset. The CLI runs on the first server, whose clock stays correct.
     fn one_clock_is_a_month_ahead(&mut self) -> Result<()> {
         let number = 1;
         let own = Clock::new()?;
@@ -171,8 +173,8 @@ impl Year {
             server["id"] == id.as_str() && ahead > 29 * DAY * 1000
         })?;
         self.all_are_ready()?;
-        // Its own certificate and its peers' are of another month now, so it stays out until its
-        // clock is right.
+        // With the wrong clock, certificate validity checks fail, so this server cannot rejoin
+        // until its clock is corrected.
         self.power_is_cut()?;
         self.all_are_ready()?;
         own.set(403 * DAY)?;
@@ -195,7 +197,7 @@ impl Year {
         self.fleet.servers.iter_mut().try_for_each(Server::start)
     }
 
-    /// Another disk is in one of them.
+    /// Reconnects all servers to the simulated power supply after a disk was replaced.
     fn plug_all(&mut self) -> Result<()> {
         for server in &mut self.fleet.servers {
             server.stop()?;
@@ -208,8 +210,8 @@ impl Year {
         self.fleet.servers.iter_mut().try_for_each(Server::wait_ready)
     }
 
-    /// Machines that are off come up as their unit starts them: without a token, and with the
-    /// settings of the first day.
+    /// Starts stopped machines as their systemd unit would: without a token and with the original
+    /// settings.
     fn boot(&mut self) -> Result<()> {
         for machine in &mut self.machines {
             if machine.ended()?.is_some() {
@@ -219,7 +221,7 @@ impl Year {
         Ok(())
     }
 
-    /// Each machine has a stream to a server and is Ready.
+    /// Waits until every machine is connected and Ready.
     fn all_are_ready(&mut self) -> Result<()> {
         eventually("every machine is Ready", WHILE, || {
             let nodes = self.fleet.json(&["get", "nodes"]).map_err(|error| format!("{error:#}"))?;
@@ -231,7 +233,7 @@ impl Year {
         })
     }
 
-    /// No machine joined its cluster a second time.
+    /// Checks that no machine ran a join step twice.
     fn nothing_was_done_twice(&self) -> Result<()> {
         for machine in &self.machines {
             let steps = machine.rehearsed();
@@ -249,7 +251,7 @@ fn summary(node: &serde_json::Value) -> String {
     format!("{} {}: {} (connected: {})", node["name"], node["phase"], node["message"], node["connected"])
 }
 
-/// The command that a text tells people to run, which begins so.
+/// Returns the last command in backticks in `text` that starts with `beginning`.
 fn said(text: &str, beginning: &str) -> Result<String> {
     let quoted = text.split('`').skip(1).step_by(2).filter(|quoted| quoted.starts_with(beginning)).last();
     quoted.map(str::to_owned).with_context(|| format!("nothing says `{beginning} …`: {text}"))

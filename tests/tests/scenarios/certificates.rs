@@ -1,10 +1,10 @@
-//! The certificates of rehearsed control planes are renewed, with the real programs.
+//! Tests certificate renewal on simulated control planes with the real binaries.
 
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, SOON, Server, eventually};
 use serde_json::Value;
 
-/// Waits until what the command prints has all these texts.
+/// Waits until the command's output contains all of `texts`.
 fn shows(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
     eventually(&format!("{command:?} shows {texts:?}"), SOON, || {
         let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
@@ -12,7 +12,7 @@ fn shows(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
     })
 }
 
-/// The renewals that are done, oldest first.
+/// Returns the completed renewal jobs, oldest first.
 fn renewals(server: &Server) -> Result<Vec<Value>> {
     let listed: Value = serde_json::from_str(&server.done(&["job", "list", "-o", "json"])?)?;
     let jobs = listed["items"].as_array().into_iter().flatten();
@@ -21,7 +21,7 @@ fn renewals(server: &Server) -> Result<Vec<Value>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn control_planes_are_renewed_one_after_the_other_and_what_holds_that_back_is_said() -> Result<()> {
+fn control_plane_renewals_run_serially_and_report_blockers() -> Result<()> {
     let server = Server::founded()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
     let lines = file.apply(&server)?;
@@ -47,7 +47,7 @@ fn control_planes_are_renewed_one_after_the_other_and_what_holds_that_back_is_sa
     ensure!(held.code == 1 && held.stderr.contains("cp2 is down") && held.stderr.contains("--force"), "{held:?}");
     ensure!(server.done(&["cluster", "renew", "prod", "--force"])?.contains("1 of 2"));
 
-    // Nobody asks any more: cp2 is renewed when it is back, and cp1 when eight seconds have passed.
+    // Renewal is now automatic: cp2 is renewed when it reconnects, and cp1 after 8 seconds.
     second.paste(&lines[1].line, "")?;
     let done = eventually("both are renewed twice", SOON, || {
         let done = renewals(&server).map_err(|error| format!("{error:#}"))?;

@@ -1,5 +1,5 @@
-//! Clocks that are wrong, and what runs out while nobody looks: a fleet goes on by itself, under
-//! the pin it always had.
+//! Checks that a fleet recovers from wrong clocks and from certificates that expire during
+//! downtime, without intervention and with the same pin.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -15,7 +15,7 @@ fn now_s() -> Result<i64> {
     Ok(i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?)
 }
 
-/// A command that changes something is taken.
+/// Waits until the server accepts a write.
 fn goes_on(server: &Server, name: &str) -> Result<()> {
     let applied = || ClusterFile::new(name).pool("worker", "worker", "token", &[]).apply(server);
     eventually("a change is taken", SOON, || applied().map(drop).map_err(|error| format!("{error:#}")))
@@ -23,7 +23,7 @@ fn goes_on(server: &Server, name: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Result<()> {
+fn fleet_created_in_1970_survives_clock_correction() -> Result<()> {
     let clock = Clock::new()?;
     clock.set(DAY - now_s()?)?;
     let mut server = Server::prepared_with(&by(&clock))?;
@@ -32,8 +32,8 @@ fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Res
     goes_on(&server, "early")?;
     let pin = server.endpoint()?.pin;
 
-    // While it runs: operators and machines find certificates that are valid now, under the same
-    // pin.
+    // Correct the clock while the server runs. Clients must get currently valid certificates under
+    // the same pin.
     clock.set(0)?;
     goes_on(&server, "late")?;
     assert_eq!(server.endpoint()?.pin, pin);
@@ -47,7 +47,7 @@ fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Res
 
 #[test]
 #[ignore = "e2e: slow"]
-fn after_400_days_off_a_server_its_operator_and_its_learner_are_back_by_themselves() -> Result<()> {
+fn server_user_and_learner_recover_after_400_days_offline() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::with(1, &by(&clock))?;
     let learner = fleet.add_learner(&by(&clock))?;
@@ -69,7 +69,7 @@ fn after_400_days_off_a_server_its_operator_and_its_learner_are_back_by_themselv
 }
 
 #[test]
-fn a_machine_whose_battery_was_flat_is_seen_by_the_operator_and_goes_on_when_its_clock_is_set() -> Result<()> {
+fn wrong_machine_clock_is_reported_until_corrected() -> Result<()> {
     let mut server = Server::prepared("info")?;
     server.start()?;
     server.wait_ready()?;
@@ -95,7 +95,7 @@ fn a_machine_whose_battery_was_flat_is_seen_by_the_operator_and_goes_on_when_its
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_server_that_boots_with_its_clock_an_hour_ahead_takes_part_and_is_named() -> Result<()> {
+fn server_with_clock_one_hour_ahead_follows_and_is_flagged() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
     let third = fleet.add_learner(&by(&clock))?;
@@ -114,7 +114,7 @@ fn a_server_that_boots_with_its_clock_an_hour_ahead_takes_part_and_is_named() ->
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_leader_whose_clock_leaps_by_two_days_goes_on_with_the_others() -> Result<()> {
+fn leader_keeps_leading_after_two_day_clock_jump() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
     let third = fleet.add_learner(&by(&clock))?;
@@ -124,7 +124,7 @@ fn a_leader_whose_clock_leaps_by_two_days_goes_on_with_the_others() -> Result<()
     let leads = |server: &Value| server["id"] == id.as_str() && server["state"] == "Leader";
     fleet.wait_server("it leads", leads)?;
     clock.set(2 * DAY)?;
-    // Its connections to the leader are new ones.
+    // Restart a follower so that it opens new connections to the leader.
     fleet.servers[1].stop()?;
     fleet.servers[1].start()?;
     fleet.servers[1].wait_ready()?;

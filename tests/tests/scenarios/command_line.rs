@@ -1,5 +1,5 @@
-//! The command line as a newcomer meets it: a server's first words, finding a machine, completion
-//! in a real shell, and `--timeout`.
+//! Tests the CLI as a new user meets it: first-start hints, node lookup, completion in a real
+//! shell, and `--timeout`.
 
 use std::fs;
 use std::process::Command;
@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use muster_tests::{Fleet, SOON, Server, Terminal, binaries, eventually};
 
-/// What a busy machine may add to the start and end of a process.
+/// Allowance for process startup and exit on a busy host.
 const SLACK: Duration = Duration::from_secs(4);
 
-/// What bash offers when Tab is pressed at the end of `line`.
+/// Returns the completions that bash offers at the end of `line`.
 fn completed(server: &Server, line: &str) -> Result<String> {
     let script = r#"muster() { "$MUSTER" "$@"; }
         eval "$(muster completion bash)"
@@ -27,7 +27,7 @@ fn completed(server: &Server, line: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_new_server_says_what_to_type_and_its_machines_are_found_by_what_is_printed_on_them() -> Result<()> {
+fn first_start_hints_node_lookup_and_shell_completion() -> Result<()> {
     let mut server = Server::founded()?;
     let (log, key) = (server.log(), server.seal_key());
     ensure!(log.contains("Next: leave it running") && log.contains("\n  muster cluster create NAME"), "{log}");
@@ -69,9 +69,9 @@ fn a_new_server_says_what_to_type_and_its_machines_are_found_by_what_is_printed_
 }
 
 #[test]
-fn a_server_that_cannot_run_ends_with_the_reason_and_what_helps() -> Result<()> {
+fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
     let host = Server::prepared("info")?;
-    // Not even root may make a folder there.
+    // Even root cannot create a directory in `/sys`.
     let settings = host.home().join("elsewhere.toml");
     let ports = "enrolment = 0\nnodes = 0\noperators = 0\npeers = 0\nhttp = 0";
     fs::write(
@@ -93,7 +93,7 @@ fn a_server_that_cannot_run_ends_with_the_reason_and_what_helps() -> Result<()> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn timeout_ends_the_whole_command_whatever_it_waits_for() -> Result<()> {
+fn timeout_flag_limits_total_command_duration() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     fleet.know_all()?;
     let ends = |fleet: &Fleet, line: &str, seconds: u64| {
@@ -106,7 +106,7 @@ fn timeout_ends_the_whole_command_whatever_it_waits_for() -> Result<()> {
         let ended = ends(&fleet, stream, 2)?;
         ensure!(ended.code == 7 && ended.stderr.contains("timed out after 2s"), "{stream}: {ended:?}");
     }
-    // Nobody types the file.
+    // The command blocks on stdin, which never gets input.
     let terminal = Terminal::of(&fleet.servers[0], &["pin", "-", "--timeout", "1s"])?;
     terminal.reads(SOON, "timed out after 1s")?;
 

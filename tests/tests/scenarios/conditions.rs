@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::maintenance::{form, shows};
 
 const DNS: &str = "DNSReady";
-/// No fault of these tests affects it.
+/// A condition that no injected fault in these tests affects.
 const QUORUM: &str = "EtcdQuorum";
 
 fn condition(fleet: &Fleet, kind: &str) -> Result<Value> {
@@ -42,7 +42,7 @@ fn wait_for_metric(fleet: &Fleet, status: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_fault_shows_everywhere_holds_a_drain_back_and_clears_by_itself_after_a_failover() -> Result<()> {
+fn dns_fault_is_reported_blocks_drain_and_clears_after_failover() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (machines, _) = form(&fleet, &["cp1"], &["w1"], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;
@@ -77,16 +77,17 @@ fn a_fault_shows_everywhere_holds_a_drain_back_and_clears_by_itself_after_a_fail
 
 #[test]
 #[ignore = "e2e: slow"]
-fn conditions_are_unknown_after_a_full_restart_until_they_are_observed_again() -> Result<()> {
+fn conditions_are_unknown_after_full_restart_until_observed() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (machines, _) = form(&fleet, &["cp1"], &[], 0)?;
     [DNS, QUORUM].into_iter().try_for_each(|kind| wait_until_healthy(&fleet, kind))?;
     let (before, leader) = (condition(&fleet, QUORUM)?, fleet.leader()?);
 
-    // The servers stop before the fault is confirmed, so the last record of DNS says True.
+    // The servers stop before the fault is confirmed, so the last recorded DNS status is True.
     machines[0].report_fault(&fleet.servers[0], "DnsDown")?;
     fleet.servers.iter_mut().try_for_each(|server| server.kill())?;
-    // Without the old leader, which the others still remember from their disks.
+    // Restart all servers except the old leader, which the others still have on disk as their
+    // leader.
     for (_, server) in fleet.servers.iter_mut().enumerate().filter(|(number, _)| *number != leader) {
         server.start()?;
     }

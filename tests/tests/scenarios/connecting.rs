@@ -1,4 +1,4 @@
-//! The programs on networks as sites have them. Each test has namespaces of its own.
+//! Tests the binaries on realistic site networks. Each test runs in its own namespaces.
 
 mod field {
     use std::fs;
@@ -13,10 +13,10 @@ mod field {
 
     #[tokio::test]
     #[ignore = "e2e: needs user namespaces"]
-    async fn the_other_address_is_tried_within_seconds_and_goes_on_being_used_and_the_log_names_the_dead_one()
+    async fn clients_fall_back_from_unreachable_address_and_log_it()
     -> Result<()> {
         let server = Server::founded()?;
-        // The resolver prefers the address that is nearer to 127.0.0.1.
+        // The resolver prefers the address that is closer to 127.0.0.1.
         let [.., third, fourth] = server.address().octets();
         let dead = Ipv4Addr::new(127, 1, third, fourth);
         let _holes = [BlackHole::at((dead, 9443).into())?, BlackHole::at((dead, 9445).into())?];
@@ -46,7 +46,8 @@ mod field {
         Ok(())
     }
 
-    /// Ends with the first line that fails, and its processes end with it.
+    /// Script for the IPv6-only test. It exits at the first failing command, and its child
+    /// processes are killed with it.
     const IPV6_ALONE: &str = r#"
         set -ex
         ip link set lo up; ip address add 2001:db8::5/64 dev lo nodad; ip address del 127.0.0.1/8 dev lo
@@ -69,7 +70,7 @@ mod field {
 
     #[test]
     #[ignore = "e2e: needs user namespaces"]
-    fn server_snippets_boot_script_agent_and_cluster_work_with_ipv6_alone_and_an_address_needs_brackets() -> Result<()>
+    fn fleet_works_on_ipv6_only_network() -> Result<()>
     {
         let (home, programs) = (tempfile::tempdir()?, binaries()?);
         let boot = home.path().join("boot");

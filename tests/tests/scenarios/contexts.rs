@@ -1,4 +1,4 @@
-//! The operator's context: it finds the fleet after servers came, moved and died.
+//! Checks that a client context still finds the fleet after servers are added, moved or lost.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,8 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 use muster_tests::{Fleet, Server};
 
-/// The operator's folder on another machine, as it was before others joined the first server.
+/// Copies the user's configuration directory, as if to another machine. Returns the path of the
+/// copied config file.
 fn laptop(server: &Server) -> Result<String> {
     let (from, to) = (server.operator_config(), server.home().join("laptop"));
     fs::create_dir_all(&to)?;
@@ -19,7 +20,7 @@ fn laptop(server: &Server) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_context_learns_of_the_other_servers_and_survives_the_first_one() -> Result<()> {
+fn context_is_relocatable_and_local_context_follows_port_change() -> Result<()> {
     let mut server = Server::founded()?;
     let config = laptop(&server)?;
     let text = fs::read_to_string(&config)?;
@@ -27,8 +28,8 @@ fn a_context_learns_of_the_other_servers_and_survives_the_first_one() -> Result<
     assert!(server.muster(&["status", "--config", &config])?.code == 0);
     server.stop()?;
 
-    // The ports change while nobody asks. The host's own context knows it at the same start, not
-    // one later.
+    // Change the port while the server is stopped. The local context must be updated on the very
+    // next start.
     let settings = server.settings_file();
     let text = fs::read_to_string(&settings)?;
     fs::write(&settings, text.replace("[log]", "[server.ports]\noperators = 9455\n[log]"))?;
@@ -41,7 +42,7 @@ fn a_context_learns_of_the_other_servers_and_survives_the_first_one() -> Result<
 
 #[test]
 #[ignore = "e2e: slow"]
-fn any_server_will_do_once_a_command_has_heard_of_it() -> Result<()> {
+fn context_learns_all_servers_and_fails_over() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let config = laptop(&fleet.servers[0])?;
     let only_first = format!("learned = [\"https://{}:9445\"]", fleet.servers[0].address());
@@ -58,7 +59,7 @@ fn any_server_will_do_once_a_command_has_heard_of_it() -> Result<()> {
     let first = learned.lines().find(|line| line.starts_with("learned")).context("a list")?;
     assert!(!first.starts_with(only_first.trim_end_matches(']')), "the dead one is still asked first: {first}");
 
-    // Who only knows the dead one is told where else to ask.
+    // A context that lists only the dead server gets a hint to use `--server`.
     forget_all_but(&config, &only_first)?;
     let lost = fleet.muster(&["status", "--config", &config])?;
     assert_eq!(lost.code, 5, "{lost:?}");
@@ -74,10 +75,10 @@ fn forget_all_but(config: impl AsRef<Path>, learned: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_folder_of_a_second_fleet_is_taken_in_and_no_command_goes_to_the_first_unasked() -> Result<()> {
+fn second_context_is_imported_and_must_be_selected_explicitly() -> Result<()> {
     let (test, prod) = (Server::founded()?, Server::founded()?);
     let home = test.home().join(".config/muster").display().to_string();
-    // Where `cp -r` puts the second one.
+    // `cp -r` would put the second fleet's directory here.
     let (config, second) = (format!("{home}/config.toml"), format!("{home}/ann"));
     test.done(&["operator", "add", "ann", "--role", "look", "--to", &home])?;
     prod.done(&["operator", "add", "ann", "--role", "look", "--to", &second])?;

@@ -1,5 +1,5 @@
-//! Discovery files over HTTPS, from a real server, by a client that knows what kubeadm knows: a
-//! trust store, and no pin.
+//! Fetches discovery files from a real server over HTTPS, as kubeadm does: with a trust store and
+//! no pin.
 
 use std::fs;
 
@@ -8,18 +8,18 @@ use muster_tests::{ClusterFile, HttpsClient, SOON, Server, WebAuthority};
 
 const PORT: u16 = 9447;
 const FILE: &str = "/discovery/v1/clusters/prod";
-/// The name by which machines reach the server when it shows a web certificate.
+/// The server's host name in the web certificate.
 const WEB_NAME: &str = "join.example.org";
 
-/// Writes its settings anew, with these lines under `[discovery]`.
+/// Rewrites the server's settings with `lines` in the `[discovery]` section.
 fn configure(server: &Server, lines: &str) -> Result<()> {
     let before = fs::read_to_string(server.settings_file())?;
     let kept = before.split("[discovery]").next().unwrap_or_default();
     Ok(fs::write(server.settings_file(), format!("{kept}[discovery]\nport = {PORT}\n{lines}"))?)
 }
 
-/// Status and body, if whoever answers shows a certificate for `name` that this authority vouches
-/// for.
+/// Fetches the discovery file and returns the status code and body. Fails unless the server's
+/// certificate is valid for `name` and signed by the given CA.
 fn fetch(server: &Server, authority_pem: &str, name: &str) -> Result<(u16, String)> {
     let reply = HttpsClient::new(server, PORT, name, authority_pem)?.get(FILE)?;
     Ok((reply.code, reply.body))
@@ -27,7 +27,7 @@ fn fetch(server: &Server, authority_pem: &str, name: &str) -> Result<(u16, Strin
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_fleets_own_certificate_is_trusted_by_who_has_its_root_alone() -> Result<()> {
+fn fleet_certificate_verifies_against_root_ca_alone() -> Result<()> {
     let mut server = Server::prepared("info")?;
     configure(&server, "")?;
     server.start()?;
@@ -43,8 +43,7 @@ fn the_fleets_own_certificate_is_trusted_by_who_has_its_root_alone() -> Result<(
     assert!(fetch(&server, &root, "join.example.org").is_err(), "a name that is not its own");
     let early = server.muster(&["join-command", "--cluster", "prod", "--discovery", "https"])?;
     assert!(early.code != 0 && early.stderr.contains("no control plane yet"), "{}", early.stderr);
-    // A name that a balancer has, and the certificate of the fleet: it stands in it after a
-    // restart.
+    // After a restart, the fleet-issued certificate also contains the load balancer's name.
     server.stop()?;
     configure(&server, &format!("url = \"{WEB_NAME}:443\"\n"))?;
     server.start()?;
@@ -55,7 +54,7 @@ fn the_fleets_own_certificate_is_trusted_by_who_has_its_root_alone() -> Result<(
 }
 
 #[test]
-fn a_web_certificate_is_shown_where_there_is_one_and_must_be_there_at_a_start() -> Result<()> {
+fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
     let mut server = Server::prepared("info")?;
     let (certificate, key) = (server.home().join("web.crt"), server.home().join("web.key"));
     let files = format!("certificate = {certificate:?}\nkey = {key:?}\n");

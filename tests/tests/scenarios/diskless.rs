@@ -1,4 +1,4 @@
-//! Machines without a disk: their keys are gone after each reboot.
+//! Tests diskless machines, which lose their keys on every reboot.
 
 mod tpm;
 
@@ -9,7 +9,7 @@ const WORKERS: usize = 20;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn twenty_workers_that_lost_power_together_are_back_after_one_command() -> Result<()> {
+fn diskless_workers_are_readmitted_by_one_command_after_power_cut() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod")
         .pool("cp", "control-plane", "approve", &[])
@@ -41,7 +41,7 @@ fn twenty_workers_that_lost_power_together_are_back_after_one_command() -> Resul
         machine.kill()?;
         machine.lose_state()?;
     }
-    // Nobody has their token any more.
+    // Restart without the token.
     rack.iter_mut().try_for_each(|machine| machine.run(&endpoint, None, &[]))?;
     eventually("all of them in the queue", WHILE, || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;

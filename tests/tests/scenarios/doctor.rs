@@ -1,5 +1,4 @@
-//! What an operations team reads and sends when something is wrong: `muster doctor` and
-//! `muster support`.
+//! Tests the troubleshooting commands `muster doctor` and `muster support`.
 
 use std::fs;
 use std::net::TcpListener;
@@ -12,7 +11,7 @@ use muster_tests::secrets::Inventory;
 use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, SOON, Server, ServerSettings, eventually};
 use serde_json::Value;
 
-/// The findings about one thing, and how the command ended.
+/// Returns the findings on the topic `about` from the JSON output of `muster doctor`.
 fn findings(ran: &muster_tests::Output, about: &str) -> Result<Vec<Value>> {
     let diagnosis: Value = serde_json::from_str(&ran.stdout).with_context(|| format!("no JSON: {ran:?}"))?;
     assert_eq!(diagnosis["kind"], "Diagnosis", "{diagnosis}");
@@ -21,7 +20,7 @@ fn findings(ran: &muster_tests::Output, about: &str) -> Result<Vec<Value>> {
 }
 
 #[test]
-fn before_the_first_start_doctor_names_the_port_that_is_taken_and_the_setting_that_is_wrong() -> Result<()> {
+fn doctor_reports_used_port_and_bad_setting_before_first_start() -> Result<()> {
     let server = Server::prepared("info")?;
     let settings = server.settings_file().display().to_string();
     let doctor = ["doctor", "--settings", &settings, "-o", "json"];
@@ -53,12 +52,12 @@ fn before_the_first_start_doctor_names_the_port_that_is_taken_and_the_setting_th
     Ok(())
 }
 
-/// A fleet of two servers with a cluster, tokens that nobody has used, and machines that joined.
+/// A fleet of 2 servers with a cluster, unused tokens and joined machines.
 struct Fixture {
     fleet: Fleet,
     lines: Vec<Enrolment>,
     machines: Vec<Machine>,
-    /// Unpacked archives.
+    /// Directories of the unpacked support bundles.
     archives: Vec<PathBuf>,
 }
 
@@ -98,7 +97,7 @@ fn the_stopped_server_is_named(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-/// Makes an archive and unpacks it.
+/// Creates, unpacks and checks a support bundle. Returns its directory.
 fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     let home = fleet.servers[0].home();
     let (path, folder) = (home.join(format!("{name}.tar.gz")), home.join(name));
@@ -125,7 +124,7 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     Ok(inside)
 }
 
-/// All texts below a folder, and their names.
+/// Concatenates the names and contents of all files under a directory.
 fn texts(folder: &Path) -> Result<String> {
     let mut all = String::new();
     for entry in fs::read_dir(folder)? {
@@ -152,7 +151,7 @@ async fn inventory(fixture: &Fixture) -> Result<Inventory> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_stopped_server_is_named_and_the_archive_for_support_holds_no_secret() -> Result<()> {
+async fn doctor_reports_stopped_server_and_support_bundle_has_no_secrets() -> Result<()> {
     let mut fixture = tokio::task::spawn_blocking(collect).await??;
     fixture.fleet.servers[0].kill()?;
     let inventory = inventory(&fixture).await?;

@@ -1,4 +1,4 @@
-//! The table of `muster help exit-codes`, row by row, as a shell sees it.
+//! Checks every row of the table in `muster help exit-codes` against the real binary.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,13 +6,14 @@ use std::fs;
 use anyhow::{Context as _, Result};
 use muster_tests::{SOON, Server, eventually};
 
-/// The codes that the program documents.
+/// Returns the exit codes that the help lists.
 fn documented(server: &Server) -> Result<BTreeSet<i32>> {
     let table = server.done(&["help", "exit-codes"])?;
     Ok(table.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect())
 }
 
-/// A context that shows the operator's certificate of another fleet.
+/// Writes a context for `server` that uses a client certificate from the fleet of `other`, and
+/// returns its path.
 fn strangers_context(server: &Server, other: &Server) -> Result<String> {
     let theirs = other.operator_config();
     let folder = theirs.parent().context("a folder")?.display().to_string();
@@ -25,7 +26,7 @@ fn strangers_context(server: &Server, other: &Server) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn every_documented_exit_code_comes_when_the_table_says() -> Result<()> {
+fn every_documented_exit_code_occurs_as_described() -> Result<()> {
     let (mut server, other) = (Server::founded()?, Server::founded()?);
     let mut left = documented(&server)?;
     let mut ends = |server: &Server, code: i32, args: &[&str], says: &str| -> Result<()> {

@@ -1,4 +1,4 @@
-//! Commands report success only for what the cluster shows.
+//! Checks that commands report success only when the cluster's observed state confirms it.
 
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, Server, WHILE, eventually};
@@ -19,7 +19,7 @@ fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn apply_refuses_what_would_not_reach_a_running_cluster() -> Result<()> {
+fn apply_rejects_changes_that_cannot_reach_running_cluster() -> Result<()> {
     let server = Server::founded()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let (lines, text) = (file.apply(&server)?, file.text());
@@ -28,7 +28,8 @@ fn apply_refuses_what_would_not_reach_a_running_cluster() -> Result<()> {
         server.muster(&["wait", "cluster/prod", "--for", &condition, "--timeout", "1s"]).map(|ran| ran.code)
     };
     let (tuned, bumped) = (text.clone() + MAX_PODS, text.replace("v1.36.2", "v1.36.3"));
-    // Before the first control plane starts, everything can change, and no version runs.
+    // Before the first control plane starts, any field can change and no version is reported as
+    // running.
     for file in [&tuned, &bumped, &text] {
         assert_eq!(apply(&server, file, &[])?.0, 0);
     }
@@ -60,7 +61,7 @@ fn apply_refuses_what_would_not_reach_a_running_cluster() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_stopped_api_server_or_an_etcd_without_quorum_ends_all_is_well() -> Result<()> {
+fn status_reports_api_server_outage_with_etcd_quorum_loss() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     let mut machine = server.machine("cp1")?;

@@ -1,4 +1,4 @@
-//! Whole fleets of rehearsed machines, from a cluster file to Ready.
+//! Tests whole fleets of simulated machines, from a cluster file to Ready.
 
 use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -15,7 +15,8 @@ fn three_and_three() -> ClusterFile {
     )
 }
 
-/// A control plane's agent stays attached, for snapshots and certificates. A worker's may end.
+/// Returns `--once` for a worker. A control plane's agent must stay attached for etcd snapshots and
+/// certificate renewal.
 fn until_when(enrolment: &Enrolment) -> &'static str {
     if enrolment.role == "worker" { "--once" } else { "" }
 }
@@ -25,7 +26,7 @@ fn machines(server: &Server, lines: &[Enrolment]) -> Result<Vec<(Machine, Enrolm
 }
 
 #[test]
-fn the_printed_lines_alone_bring_a_fleet_of_three_control_planes_and_three_workers_to_ready() -> Result<()> {
+fn printed_join_commands_bring_six_node_cluster_to_ready() -> Result<()> {
     let server = Server::founded()?;
     let lines = three_and_three().apply(&server)?;
     assert_eq!(lines.len(), 6, "{lines:?}");
@@ -63,7 +64,7 @@ fn the_printed_lines_alone_bring_a_fleet_of_three_control_planes_and_three_worke
     Ok(())
 }
 
-/// No two nodes were in a step that must be serial at the same time.
+/// Checks that no two nodes overlapped in a step that must be serialized.
 fn one_after_the_other(server: &Server) -> Result<()> {
     let mut spans = Vec::new();
     for node in server.nodes()? {
@@ -84,11 +85,11 @@ fn one_after_the_other(server: &Server) -> Result<()> {
     Ok(())
 }
 
-/// How often something dies. Each time is as soon as some agent has begun a step since the last.
+/// Number of kill rounds. Each round starts as soon as any agent has begun a new step.
 const ROUNDS: usize = 10;
 
 #[test]
-fn a_fleet_gets_ready_and_repeats_no_finished_step_while_servers_and_agents_are_killed() -> Result<()> {
+fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
     let mut server = Server::founded()?;
     let lines = three_and_three().apply(&server)?;
     let mut machines = machines(&server, &lines)?;
@@ -104,7 +105,7 @@ fn a_fleet_gets_ready_and_repeats_no_finished_step_while_servers_and_agents_are_
             continue;
         }
         for (at, (machine, enrolment)) in machines.iter_mut().enumerate() {
-            // Whoever has just begun is in the middle of it.
+            // An agent that has just begun a step is killed in the middle of it.
             if (begun[at] > before[at] || chance.coin()) && machine.kill()? {
                 kills += 1;
                 machine.paste(&enrolment.line, "")?;
@@ -125,8 +126,8 @@ fn a_fleet_gets_ready_and_repeats_no_finished_step_while_servers_and_agents_are_
     Ok(())
 }
 
-/// Waits until some machine has begun more steps than `before` (or all are Ready), and gives how
-/// many each has begun.
+/// Waits until any machine has begun more steps than in `before`, or all are Ready. Returns each
+/// machine's step count.
 fn more_begun_than(before: &[usize], machines: &[(Machine, Enrolment)]) -> Result<Vec<usize>> {
     eventually("another step", SOON, || {
         let logs: Vec<String> = machines.iter().map(|(machine, _)| machine.log()).collect();
@@ -137,7 +138,8 @@ fn more_begun_than(before: &[usize], machines: &[(Machine, Enrolment)]) -> Resul
     })
 }
 
-/// Repeatable chance (splitmix64): `SCENARIO_SEED` repeats a run as far as timing allows.
+/// A seeded random number generator (splitmix64). `SCENARIO_SEED` reproduces a run as far as timing
+/// allows.
 struct Chance(u64);
 
 impl Chance {

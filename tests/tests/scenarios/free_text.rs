@@ -1,5 +1,5 @@
-//! What people write freely: no secret gets into a cluster's spec, and no name or reason into an
-//! anonymous archive.
+//! Tests user-supplied text: cluster specs must not contain secrets, and anonymous support bundles
+//! must not contain names or reasons.
 
 use std::fs;
 use std::process::Command;
@@ -26,7 +26,7 @@ spec:
 ";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_takes_no_spec_with_a_secret_and_does_not_repeat_it() -> Result<()> {
+async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
     let server = Server::founded()?;
     let mut client = AdminServiceClient::new(connect(&server, Listener::Operators, Some(operator(&server)?)).await?);
     let spec = json!({
@@ -57,7 +57,7 @@ async fn a_server_takes_no_spec_with_a_secret_and_does_not_repeat_it() -> Result
 }
 
 #[test]
-fn the_command_line_names_the_line_of_a_secret_and_does_not_show_it() -> Result<()> {
+fn cli_reports_line_of_secret_without_printing_it() -> Result<()> {
     let file =
         format!("{FILE}  kubeadm: {{ kubelet: {{ staticPodURL: 'https://ann:hunter2@pods', maxPods: many }} }}\n");
     let ran = Server::founded()?.muster_with(&["cluster", "apply", "-f", "-"], &file)?;
@@ -68,7 +68,7 @@ fn the_command_line_names_the_line_of_a_secret_and_does_not_show_it() -> Result<
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn an_anonymous_archive_has_neither_machines_that_have_not_come_nor_what_people_gave_as_reasons() -> Result<()> {
+async fn anonymous_support_bundle_omits_expected_machines_and_reasons() -> Result<()> {
     let server = Server::founded()?;
     for name in ["prod", "gone"] {
         let ran = server.muster_with(&["cluster", "apply", "-f", "-"], &FILE.replace("prod", name))?;

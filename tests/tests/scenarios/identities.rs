@@ -1,5 +1,5 @@
-//! What certificates, statements and connections prove, asked by clients that do not keep to the
-//! rules.
+//! Tests authentication by certificates, enrolment statements and connections against misbehaving
+//! clients.
 
 use anyhow::{Context as _, Result, bail};
 use muster_proto::join::v1::{Outcome as StepOutcome, Report};
@@ -11,7 +11,8 @@ use muster_tests::{ClusterFile, SOON, Server, eventually_async};
 use rcgen::{CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType};
 use tonic::Code;
 
-/// A server with cluster `prod`: workers by token, one control plane bound by name.
+/// Starts a server with the cluster `prod`: a token pool for workers and one control plane bound by
+/// name.
 fn prod() -> Result<Server> {
     let server = Server::founded()?;
     ClusterFile::new("prod")
@@ -32,7 +33,7 @@ async fn worker(server: &Server, name: &str) -> Result<(Applicant, Certified)> {
     Ok((machine, certified))
 }
 
-/// The status of a refusal.
+/// Returns the gRPC status of an attempt that must have been rejected.
 fn status_of<T>(attempt: Result<T>) -> Result<tonic::Status> {
     match attempt {
         Ok(_) => bail!("it was let in"),
@@ -45,7 +46,7 @@ fn status_of<T>(attempt: Result<T>) -> Result<tonic::Status> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_request_that_asks_for_more_than_the_nodes_identity_is_refused_and_costs_no_token() -> Result<()> {
+async fn overreaching_csr_is_rejected_without_consuming_token() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker"])?;
     let machine = Applicant::new("greedy")?;
@@ -88,7 +89,7 @@ async fn a_request_that_asks_for_more_than_the_nodes_identity_is_refused_and_cos
         let answer = conversation.prove(proof).await?;
         assert_eq!(answer.word(), "BadCertificateRequest", "{what}: {answer:?}");
     }
-    // An RSA key or a key of another curve is none of ours.
+    // RSA keys and keys on other curves are not supported.
     let other_curve =
         Applicant { key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384)?, ..Applicant::new("p384")? };
     let mut conversation = Conversation::open(&server).await?;
@@ -103,7 +104,7 @@ async fn a_request_that_asks_for_more_than_the_nodes_identity_is_refused_and_cos
 }
 
 #[tokio::test]
-async fn a_statement_counts_on_its_own_stream_and_under_its_own_key_alone() -> Result<()> {
+async fn enrolment_statement_is_bound_to_stream_key_and_fleet() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker", "--uses", "9"])?;
     let (machine, thief) = (Applicant::new("honest")?, Applicant::new("thief")?);
@@ -115,12 +116,12 @@ async fn a_statement_counts_on_its_own_stream_and_under_its_own_key_alone() -> R
     assert_ne!(recorded.challenge.nonce, other.challenge.nonce);
     assert_eq!(other.prove(proof.clone()).await?.word(), "BadStatement");
 
-    // The thief's signature under the machine's request, and the machine's under the thief's.
+    // The thief signs a statement that contains the machine's CSR.
     let mut conversation = Conversation::open(&server).await?;
     let mixed = thief.proof_for(&conversation.challenge, machine.request()?, &token)?;
     assert_eq!(conversation.prove(mixed).await?.word(), "BadStatement");
 
-    // For another fleet.
+    // Signed for another fleet.
     let mut conversation = Conversation::open(&server).await?;
     let mut challenge = conversation.challenge.clone();
     challenge.fleet = "another".to_owned();
@@ -135,7 +136,7 @@ async fn a_statement_counts_on_its_own_stream_and_under_its_own_key_alone() -> R
     assert_eq!(conversation.prove(bent).await?.word(), "BadStatement");
 
     assert!(server.nodes()?.is_empty(), "one of them left a node behind");
-    // The recorded one is good on the stream it was made for, once.
+    // The recorded proof is valid on its original stream and cannot be replayed.
     let mut recorded = recorded;
     assert!(matches!(recorded.prove(proof.clone()).await?, EnrolmentOutcome::Issued(_)));
     let mut replay = Conversation::open(&server).await?;
@@ -145,14 +146,15 @@ async fn a_statement_counts_on_its_own_stream_and_under_its_own_key_alone() -> R
 }
 
 #[tokio::test]
-async fn the_same_key_gets_the_same_certificate_before_and_after_it_is_used() -> Result<()> {
+async fn repeated_enrolment_with_same_key_returns_same_certificate() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker"])?;
     let machine = Applicant::new("repeats")?;
     let first = machine.admitted(&server, &token).await?;
     let again = machine.admitted(&server, &token).await?;
     assert_eq!((first.chain.clone(), first.node_id.clone()), (again.chain, again.node_id));
-    // The key is what counts, not the token: it was used up by this very node.
+    // The key identifies the node. The token is not needed, since this node has already consumed
+    // it.
     assert_eq!(machine.admitted(&server, "").await?.chain, first.chain);
     let mut attached = Attached::open(&server, &first, &machine).await?;
     attached.instruction().await?;
@@ -164,7 +166,7 @@ async fn the_same_key_gets_the_same_certificate_before_and_after_it_is_used() ->
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn every_rpc_is_served_to_its_role_on_its_listener_and_to_nobody_else() -> Result<()> {
+async fn each_rpc_is_served_only_to_its_role_on_its_listener() -> Result<()> {
     let (server, foreign) = (prod()?, prod()?);
     let (_, node) = worker(&server, "a-node").await?;
     let (_, foreign_node) = worker(&foreign, "a-node").await?;
@@ -198,7 +200,8 @@ async fn every_rpc_is_served_to_its_role_on_its_listener_and_to_nobody_else() ->
                     Some("muster.enrolment.v1.EnrolmentService") => Some(Listener::Enrolment),
                     Some("muster.join.v1.JoinService") => Some(Listener::Nodes),
                     Some("muster.admin.v1.AdminService") => Some(Listener::Operators),
-                    // For servers alone, and none calls here.
+                    // Only servers may call the peer service, and none of these callers is a
+                    // server.
                     Some("muster.internal.raft.v1.PeerService") => None,
                     other => bail!("who may call {other:?}?"),
                 };
@@ -212,7 +215,8 @@ async fn every_rpc_is_served_to_its_role_on_its_listener_and_to_nobody_else() ->
             }
         }
     }
-    // The enrolment listener asks nobody for a certificate: there all five are nobody.
+    // The enrolment listener requests no client certificate, so it serves all 5 callers as
+    // anonymous.
     let enrolments = rpcs.iter().filter(|path| path.contains("Enrolment")).count();
     let peers = rpcs.iter().filter(|path| path.contains("PeerService")).count();
     assert_eq!(served, rpcs.len() - peers - enrolments + callers.len() * enrolments);
@@ -220,7 +224,7 @@ async fn every_rpc_is_served_to_its_role_on_its_listener_and_to_nobody_else() ->
 }
 
 #[tokio::test]
-async fn a_certificate_of_a_locked_or_removed_node_opens_nothing_and_its_open_stream_ends() -> Result<()> {
+async fn locked_or_removed_node_certificate_is_denied() -> Result<()> {
     let server = prod()?;
     let (machine, node) = worker(&server, "suspect").await?;
     let mut attached = Attached::open(&server, &node, &machine).await?;
@@ -253,7 +257,7 @@ async fn a_certificate_of_a_locked_or_removed_node_opens_nothing_and_its_open_st
 }
 
 #[tokio::test]
-async fn one_node_cannot_report_for_another() -> Result<()> {
+async fn node_cannot_report_steps_for_another_node() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod")
         .pool("cp", "control-plane", "bound", &["cp-1"])
@@ -278,15 +282,14 @@ async fn one_node_cannot_report_for_another() -> Result<()> {
         ..Report::default()
     };
     let mut stream = Attached::open(&server, &meddler, &worker_machine).await?;
-    // It is acknowledged, because sending it again would not change the answer; and it changes
-    // nothing.
+    // The report is acknowledged, because a retry would have the same result, but it has no effect.
     stream.report(report(1)).await?;
     let initialised = || -> Result<bool> {
         let list = server.json(&["cluster", "list"])?;
         Ok(list["items"][0]["initialised"].as_bool().unwrap_or_default())
     };
     assert!(!initialised()?, "a worker's word has initialised the cluster");
-    // The same report by the node itself does.
+    // The same report from the right node takes effect.
     cp_stream.report(report(1)).await?;
     assert!(initialised()?);
     Ok(())

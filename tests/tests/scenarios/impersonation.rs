@@ -1,4 +1,5 @@
-//! An attacker with the fleet's CA key, such as a removed voter, certifies a key of their own.
+//! Tests an attacker who holds the fleet's CA key, such as a removed voter, and issues a server
+//! certificate for their own key.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_secrets::pki::LeafTerms;
@@ -8,7 +9,7 @@ use muster_tests::raw::{self, Outcome};
 use muster_tests::{Fleet, SOON, ServerSettings, eventually, secrets::state_of};
 
 #[test]
-fn a_server_refuses_a_valid_certificate_for_another_key_than_the_recorded_one() -> Result<()> {
+fn peer_certificate_with_unrecorded_key_is_rejected() -> Result<()> {
     const ASK: &str = "/muster.internal.raft.v1.PeerService/Ask";
     let (mut fleet, runtime) = (Fleet::of(1)?, tokio::runtime::Runtime::new()?);
     let voter = &mut fleet.servers[0];

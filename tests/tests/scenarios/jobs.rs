@@ -1,4 +1,4 @@
-//! Jobs for joined machines and permits that are stuck, with the real programs.
+//! Tests jobs on joined machines and stuck permits with the real binaries.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached};
 use muster_tests::{ClusterFile, SOON, Server, eventually};
 
-/// Waits until a line of what the command prints has all these words.
+/// Waits until one line of the command's output contains all of `words`.
 fn shows(server: &Server, command: &[&str], words: &[&str]) -> Result<()> {
     eventually(&format!("{command:?} shows {words:?}"), SOON, || {
         let printed = server.done(command).map_err(|error| format!("{error:#}"))?;
@@ -15,7 +15,8 @@ fn shows(server: &Server, command: &[&str], words: &[&str]) -> Result<()> {
     })
 }
 
-/// Checks whether the leader has recorded that it patched Nodes. Only its Raft log shows that.
+/// Checks whether the leader has recorded that it patched Nodes. This is visible only in its Raft
+/// log.
 fn has_relabelled(server: &Server) -> bool {
     Command::new("grep").args(["-rqs", "RecordLabels"]).arg(server.data_dir()).status().unwrap().success()
 }
@@ -28,7 +29,7 @@ fn settings_of(server: &Server, name: &str, role: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> Result<()> {
+fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
     let server = Server::founded()?;
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "bound", &["w1"]);
@@ -76,10 +77,10 @@ fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn an_administrator_frees_the_permit_of_a_machine_that_is_gone_and_an_approver_does_not() -> Result<()> {
+async fn only_administrator_can_free_permit_of_lost_machine() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(&server)?;
-    // It takes the permit, and never does its step.
+    // This machine takes the permit and never runs its step.
     let (first, token) = (Applicant::new("cp1")?, lines[0].line.split_whitespace().nth(1).context("no token")?);
     let stream = Attached::open(&server, &first.admitted(&server, token).await?, &first).await?;
     shows(&server, &["get", "permits"], &["init", "cp1"])?;

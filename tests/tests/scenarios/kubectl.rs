@@ -1,5 +1,5 @@
-//! Manifests and certificates for kubectl, with the real programs and a rehearsed control plane.
-//! What Kubernetes makes of both is shown by `tests/lab/access.sh`.
+//! Tests cluster manifests and kubectl certificates with the real binaries and a simulated control
+//! plane. `tests/lab/access.sh` tests both against real Kubernetes.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ fn refuses(server: &Server, command: &[&str], why: &str) -> Result<()> {
     Ok(())
 }
 
-/// A Secret that can't be compressed to less than 400 KB, which is near the limit.
+/// Writes a Secret manifest that compresses to at least 400 KB, which is near the size limit.
 fn write_plugin(path: &Path) -> Result<()> {
     let noise = STANDARD.encode((0..400_000).map(|_| fastrand::u8(..)).collect::<Vec<_>>());
     let head = "apiVersion: v1\nkind: Secret\nmetadata: { name: plugin }";
@@ -35,7 +35,7 @@ fn write_plugin(path: &Path) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn manifests_are_applied_when_they_change_outlive_a_new_data_key_and_are_shown_to_nobody() -> Result<()> {
+fn manifests_apply_on_change_survive_key_rotation_and_stay_secret() -> Result<()> {
     let server = Server::founded()?;
     let (plugin, describe) = (server.home().join("cni.yaml"), ["describe", "cluster", "prod"]);
     let named = plugin.display().to_string();
@@ -46,7 +46,7 @@ fn manifests_are_applied_when_they_change_outlive_a_new_data_key_and_are_shown_t
     fs::write(&plugin, "kind: Secret")?;
     refuses(&server, &create("prod"), "cni.yaml: object 1 has no apiVersion")?;
     write_plugin(&plugin)?;
-    // Two of them are more than one entry of the log can seal anew.
+    // Re-sealing the manifests of 2 clusters needs more than one Raft log entry.
     server.done(&create("prod")).and_then(|_| server.done(&create("other")))?;
     shows(&server, &describe, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
@@ -95,14 +95,14 @@ fn exec(server: &Server, kubeconfig: &Value) -> Result<Output> {
     server.muster(&arguments.iter().filter_map(Value::as_str).collect::<Vec<_>>())
 }
 
-/// The certificate in an `ExecCredential`, as text in which its names can be found.
+/// Returns the certificate in an `ExecCredential` as lossy text, for searching its subject names.
 fn certificate(output: &Output) -> Result<String> {
     let credential: Value = serde_json::from_str(&output.stdout).with_context(|| output.stderr.clone())?;
     let pem = credential["status"]["clientCertificateData"].as_str().context("no certificate")?;
     Ok(String::from_utf8_lossy(&CertificateDer::from_pem_slice(pem.as_bytes())?).into_owned())
 }
 
-/// Makes a time in a cache one that has passed.
+/// Sets the timestamp field `time` in a credential cache file to a time in the past.
 fn pass(cache: &Path, time: &str) -> Result<()> {
     let mut cached: Value = serde_json::from_slice(&fs::read(cache)?)?;
     cached[time] = 1.into();
@@ -116,7 +116,7 @@ fn cache_in(folder: &Path) -> Result<PathBuf> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn kubectl_gets_one_certificate_by_the_role_keeps_it_while_it_lasts_and_none_after_a_revocation() -> Result<()> {
+fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result<()> {
     let mut server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     refuses(&server, &["kubeconfig"], "has no control plane yet")?;

@@ -1,10 +1,10 @@
-//! A fleet that has lost a majority of its servers for good: the one that is left gives a backup,
-//! and goes on alone.
+//! Tests recovery from permanent quorum loss: the surviving server produces a backup and continues
+//! as the only voter.
 
 use anyhow::Result;
 use muster_tests::{ClusterFile, Fleet, Machine, Output, SOON, Server, WHILE, eventually};
 
-/// Three servers and a machine that has joined; then two servers are gone.
+/// Starts 3 servers, joins a machine, then kills 2 of the servers.
 fn survivor_of_three() -> Result<(Fleet, Machine)> {
     let mut fleet = Fleet::of(3)?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
@@ -18,7 +18,7 @@ fn survivor_of_three() -> Result<(Fleet, Machine)> {
     Ok((fleet, machine))
 }
 
-/// What is done to the disk of a server that does not run.
+/// Runs a `muster storage` subcommand on the server's data directory.
 fn storage(server: &Server, args: &[&str]) -> Result<Output> {
     let settings = server.home().join("server.toml").display().to_string();
     server.muster(&[&["storage"], args, &["--config", &settings]].concat())
@@ -26,13 +26,13 @@ fn storage(server: &Server, args: &[&str]) -> Result<Output> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_survivor_of_a_lost_majority_gives_a_backup_and_goes_on_alone_with_its_machines_and_operators() -> Result<()> {
+fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     let (mut fleet, machine) = survivor_of_three()?;
     let before = machine.rehearsed();
     let path = |name: &str| fleet.servers[0].home().join(name).display().to_string();
     let (file, key) = (path("fleet.muster"), path("backup.key"));
-    // The first call may come before the leader has noticed, and then nobody can say what became of
-    // it.
+    // The first call may arrive before the leader has detected the quorum loss, in which case its
+    // outcome is unknown.
     eventually("a refusal that says what to do", SOON, || {
         match fleet.muster(&["backup", &file, "--key-file", &key]) {
             Ok(refused) if refused.code == 5 && refused.stderr.contains("muster storage backup") => Ok(()),
@@ -59,7 +59,7 @@ fn the_survivor_of_a_lost_majority_gives_a_backup_and_goes_on_alone_with_its_mac
     let again = fleet.list()?;
     let states: Vec<_> = again.iter().map(|server| (server["id"].as_str(), server["state"].as_str())).collect();
     assert_eq!(states, [(Some("1"), Some("Leader"))], "{again:?}");
-    // The operator's certificate is as good as before, and so is the machine's.
+    // The user's and the machine's certificates remain valid.
     fleet.server_token()?;
     eventually("the machine is back", WHILE, || match fleet.json(&["status"]) {
         Ok(status) if status["connectedAgents"] == 1 => Ok(()),
@@ -67,7 +67,7 @@ fn the_survivor_of_a_lost_majority_gives_a_backup_and_goes_on_alone_with_its_mac
     })?;
     assert_eq!(machine.rehearsed(), before, "it joins nothing again");
 
-    // The others would be a majority of what was.
+    // The 2 lost servers would form a quorum of the old membership, so they must refuse to run.
     for lost in [1, 2] {
         fleet.servers[lost].start()?;
     }

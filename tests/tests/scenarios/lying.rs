@@ -1,5 +1,5 @@
-//! A server of the fleet lies to operators, with its real key: a learner, or a voter that was
-//! removed.
+//! Tests clients against a malicious server that holds a real server key: a learner or a removed
+//! voter.
 
 use anyhow::{Result, ensure};
 use muster_tests::{Archive, ClusterFile, EnrolmentEndpoint, Fleet, Liar, SOON, ServerSettings, eventually};
@@ -26,7 +26,8 @@ fn liar_first(fleet: &Fleet, liar: &Liar) -> String {
     format!("--server={},https://{}:9445", liar.url, fleet.servers[0].address())
 }
 
-/// Each command meets the liar first, sends it nothing, and is done by the voter.
+/// Checks that each command skips the malicious server, which is listed first, sends it no RPC and
+/// succeeds on the voter.
 fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
     let (servers, archive) = (liar_first(fleet, liar), fleet.secret_file().display().to_string());
     let commands: [&[&str]; 8] = [
@@ -49,7 +50,7 @@ fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_learner_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result<()> {
+fn malicious_learner_receives_no_requests_and_cannot_redirect() -> Result<()> {
     let (fleet, liar) = with_lying_learner()?;
     is_passed_over(&fleet, &liar)?;
     let alone = fleet.muster(&["get", "nodes", "--server", &liar.url])?;
@@ -62,7 +63,7 @@ fn a_learner_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_voter_that_lies_never_chooses_the_pin_and_is_sent_nothing_once_it_is_removed() -> Result<()> {
+fn malicious_voter_cannot_change_pin_and_is_skipped_after_removal() -> Result<()> {
     let mut fleet = with_cluster(3)?;
     let liar = Liar::instead_of(&mut fleet.servers[2])?;
     let line = fleet.done(&[TOKEN, &[&liar_first(&fleet, &liar)]].concat())?;
@@ -77,7 +78,7 @@ fn a_voter_that_lies_never_chooses_the_pin_and_is_sent_nothing_once_it_is_remove
 
 #[test]
 #[ignore = "e2e: slow"]
-fn no_machine_boots_from_or_enrols_at_a_learner_until_it_votes_and_doctor_finds_no_fault_with_it() -> Result<()> {
+fn learner_serves_no_boot_or_enrolment_until_promoted() -> Result<()> {
     const AGENT: &str = "/boot/current/SHA256SUMS";
     let archive = Archive::new(16)?;
     let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };

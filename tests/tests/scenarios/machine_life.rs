@@ -1,6 +1,6 @@
-//! What happens to machines in ordinary life, with the real programs: days off, a lock over a
-//! reboot, a server whose ports change, a copied disk, a closed terminal. A machine comes back by
-//! itself, or says what an operator has to do.
+//! Tests routine machine events with the real binaries: days of downtime, a reboot while locked,
+//! changed server ports, a cloned disk and a closed terminal. The machine must recover on its own
+//! or print what the user has to do.
 
 use std::fs;
 use std::path::Path;
@@ -9,11 +9,10 @@ use anyhow::{Context as _, Result};
 use muster_tests::{Clock, ClusterFile, DAY, Machine, SOON, Server, ServerSettings, eventually};
 use serde_json::Value;
 
-/// What a rehearsed worker does from its enrolment until it is Ready.
+/// The steps that a simulated worker runs between enrolment and Ready.
 const JOINED: [&str; 2] = ["1 join", "1 ready"];
 
-/// A server with a cluster of one control plane, which has joined, and a pool that admits workers
-/// by token.
+/// Starts a server and the only control plane of a cluster that also has a token pool for workers.
 fn with_control_plane(settings: &ServerSettings) -> Result<(Server, Machine)> {
     let mut server = Server::prepared_with(settings)?;
     server.start()?;
@@ -30,14 +29,14 @@ fn with_control_plane(settings: &ServerSettings) -> Result<(Server, Machine)> {
     Ok((server, machine))
 }
 
-/// A token as a file has it that a shell, an editor and another system have had in hands.
+/// Creates a token and pads it with whitespace and CRLF, as a shell or editor might.
 fn token(server: &Server, uses: &str) -> Result<String> {
     let printed = server.done(&["token", "create", "--pool", "worker", "--uses", uses, "-q"])?;
     assert!(printed.starts_with("mst-") && printed.split_whitespace().count() == 1, "more than a token: {printed}");
     Ok(format!(" {}\r\n\r\n", printed.trim()))
 }
 
-/// Waits until the machine's node is attached and in that phase; gives it.
+/// Waits until the machine's node is connected and in `phase`, and returns the node.
 fn wait_node(server: &Server, machine: &Machine, phase: &str) -> Result<Value> {
     let is = |node: &Value| {
         node["facts"]["hostname"] == machine.name() && node["phase"] == phase && node["connected"] == true
@@ -57,7 +56,7 @@ fn has_event(server: &Server, reason: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_machine_that_was_off_for_days_proves_its_key_and_goes_on_where_it_was() -> Result<()> {
+fn machine_offline_for_days_proves_key_and_resumes_without_rejoin() -> Result<()> {
     let clock = Clock::new()?;
     let (server, mut machine) =
         with_control_plane(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
@@ -66,14 +65,14 @@ fn a_machine_that_was_off_for_days_proves_its_key_and_goes_on_where_it_was() -> 
     machine.kill()?;
 
     clock.set(2 * DAY)?;
-    // The server's own certificate has run out as well, and a leap of its clock counts after some
-    // seconds.
+    // The server's certificate has also expired, and the server takes a few seconds to accept a
+    // clock jump.
     let endpoint =
         eventually("the server's new certificate", SOON, || server.endpoint().map_err(|error| format!("{error:#}")))?;
     machine.run(&endpoint, None, &[])?;
     has_event(&server, "IdentityProved")?;
     wait_node(&server, &machine, "Ready")?;
-    // While it runs its certificate is renewed in time, also if its clock is ahead of the fleet's.
+    // A running agent renews its certificate in time, even if its clock is ahead of the fleet's.
     clock.set(2 * DAY + 18 * 3600)?;
     machine.wait_log(SOON, &["certificate renewed", "generation=2"])?;
     wait_node(&server, &machine, "Ready")?;
@@ -83,7 +82,7 @@ fn a_machine_that_was_off_for_days_proves_its_key_and_goes_on_where_it_was() -> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_removed_machine_that_is_let_in_again_joins_again() -> Result<()> {
+fn removed_machine_resets_and_rejoins_under_new_name() -> Result<()> {
     let (server, control_plane) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &control_plane, "Ready")?;
     let mut worker = server.machine("w1")?;
@@ -118,17 +117,17 @@ fn a_removed_machine_that_is_let_in_again_joins_again() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_machine_that_is_rebooted_while_it_is_locked_waits_and_goes_on_when_it_is_unlocked() -> Result<()> {
+fn locked_machine_waits_after_reboot_and_resumes_on_unlock() -> Result<()> {
     let (server, mut machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
     server.done(&["node", "lock", "cp-1", "--reason", "new memory"])?;
     machine.kill()?;
     machine.run(&server.endpoint()?, None, &[])?;
-    // Also after it has asked who it is.
+    // The agent must keep running after it has tried to enrol again.
     machine.wait_log(SOON, &["refuses this machine", "Locked", "new memory"])?;
     assert_eq!(machine.ended()?, None, "{}", machine.log());
 
-    // Somebody thinks that it has no agent, and starts one.
+    // Start a second agent on the same machine by mistake.
     let mut second = server.machine("cp-1")?;
     second.run(&server.endpoint()?, None, &[])?;
     assert_eq!(second.wait_end(SOON)?, 1);
@@ -141,7 +140,7 @@ fn a_machine_that_is_rebooted_while_it_is_locked_waits_and_goes_on_when_it_is_un
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_machine_finds_node_listeners_that_moved_to_another_port() -> Result<()> {
+fn agent_follows_node_listener_to_new_port() -> Result<()> {
     let (mut server, machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
     server.stop()?;
@@ -155,7 +154,7 @@ fn a_machine_finds_node_listeners_that_moved_to_another_port() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_machine_with_the_disk_of_another_one_becomes_a_node_of_its_own() -> Result<()> {
+fn machine_with_cloned_disk_becomes_separate_node() -> Result<()> {
     let (server, original) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &original, "Ready")?;
     let mut copy = server.machine("copy")?;
@@ -180,7 +179,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_agent_outlives_the_terminal_in_which_its_line_was_pasted_and_remembers_the_line() -> Result<()> {
+fn agent_survives_closed_terminal_and_remembers_join_settings() -> Result<()> {
     let (server, control_plane) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &control_plane, "Ready")?;
     let mut machine = server.machine("w1")?;
@@ -188,10 +187,10 @@ fn an_agent_outlives_the_terminal_in_which_its_line_was_pasted_and_remembers_the
     machine.paste_in_terminal(made["command"].as_str().context("no line was printed")?)?;
     machine.wait_log(SOON, &["step begins"])?;
     machine.close_terminal()?;
-    // It goes on, and says so to nobody.
+    // The agent continues although its terminal is gone.
     wait_node(&server, &machine, "Ready")?;
 
-    // The machine reboots, and its service starts an agent that is told nothing.
+    // Simulate a reboot: the service starts the agent without join settings.
     machine.kill()?;
     machine.run_as_told_before()?;
     machine.wait_log(SOON, &["attached"])?;

@@ -1,9 +1,9 @@
-//! Machines that join while servers die: the leader, the very server that a machine hangs on, and
-//! one that only stands still.
+//! Tests machines that join while servers fail: the leader is killed, an agent's own server is
+//! killed, or the leader is paused.
 //!
-//! Every agent has its current instruction again on another server, without a gap and without doing
-//! a finished step again; and what an old leader still wanted to do has come to nothing, for nobody
-//! was told anything twice.
+//! Every agent must get its current instruction from another server, without skipping or repeating
+//! a step. Pending proposals of a former leader must have no effect, so no decision is recorded
+//! twice.
 
 use std::collections::BTreeSet;
 
@@ -12,21 +12,21 @@ use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, ServerSettings, WHILE
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 
-/// What befalls a server.
+/// A server fault.
 #[derive(Clone, Copy, Debug)]
 enum Blow {
     KillTheLeader,
-    /// One that some agent hangs on, and that does not lead if that can be.
+    /// Kills a server with an attached agent, preferably a follower.
     KillAnAgentsServer,
     StopTheLeader,
 }
 
-/// One after the other, each while machines are joining.
+/// The faults, injected in order while machines are joining.
 const BLOWS: [Blow; 4] = [Blow::KillTheLeader, Blow::KillAnAgentsServer, Blow::StopTheLeader, Blow::KillAnAgentsServer];
 
 #[test]
 #[ignore = "e2e: slow"]
-fn machines_join_on_without_repeating_a_step_while_the_servers_they_hang_on_die() -> Result<()> {
+fn machines_join_without_repeating_steps_during_server_failures() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let cluster = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1", "cp-2", "cp-3"]).pool(
         "worker",
@@ -37,12 +37,13 @@ fn machines_join_on_without_repeating_a_step_while_the_servers_they_hang_on_die(
     let mut machines = Vec::new();
     for (number, enrolment) in cluster.apply(&fleet.servers[0])?.into_iter().enumerate() {
         let mut machine = fleet.machine(&enrolment.node)?;
-        // Spread: each is told of one server only, and learns the others from it.
+        // Spread the agents: each starts with one server's address and learns the others from that
+        // server.
         machine.paste(&line_for(&enrolment, &fleet, number % 3)?, "")?;
         machines.push(machine);
     }
     for blow in BLOWS {
-        // Somebody has just begun a step, so somebody is in the middle of one.
+        // Wait for a step to begin, so that the fault interrupts it.
         let begun = more_begun_than(steps_begun(&machines), &machines)?;
         let victim = strike(&mut fleet, &machines, blow)?;
         eventually("agents hang on others", WHILE, || {
@@ -88,7 +89,7 @@ fn strike(fleet: &mut Fleet, machines: &[Machine], blow: Blow) -> Result<usize> 
     Ok(victim)
 }
 
-/// The server that an agent says it is attached to.
+/// Returns the index of the server that the agent is attached to, according to the agent's log.
 fn hangs_on(machine: &Machine, fleet: &Fleet) -> Option<usize> {
     let log = machine.log();
     let last = log.lines().rfind(|line| line.contains("attached server=") || line.contains("lost the server"))?;
@@ -100,8 +101,8 @@ fn steps_begun(machines: &[Machine]) -> Vec<usize> {
     machines.iter().map(|machine| machine.log().matches("step begins").count()).collect()
 }
 
-/// Waits until some machine has begun another step, or all are Ready; gives how many each has
-/// begun.
+/// Waits until any machine has begun another step, or all are Ready. Returns each machine's step
+/// count.
 fn more_begun_than(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<usize>> {
     eventually("another step", WHILE, || {
         let begun = steps_begun(machines);
@@ -147,7 +148,7 @@ async fn proxy(listener: TcpListener, server: String) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn machines_enrol_and_join_only_through_a_tcp_proxy_also_across_a_server_restart() -> Result<()> {
+fn machines_join_through_tcp_proxy_across_server_restart() -> Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let bind = || runtime.block_on(TcpListener::bind("127.0.0.1:0"));
     let (enrolment, nodes) = (bind()?, bind()?);

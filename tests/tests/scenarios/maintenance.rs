@@ -1,4 +1,4 @@
-//! Upgrades, drains and reboots of rehearsed machines, with the real programs.
+//! Tests upgrades, drains and reboots of simulated machines with the real binaries.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, Swtpm, WHILE, eventually};
@@ -7,7 +7,7 @@ use serde_json::Value;
 const TO: &str = "v1.37.0";
 const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "version=v1.37.0", "--timeout", "2m"];
 
-/// Waits until what the command prints has all these texts.
+/// Waits until the command's output contains all of `texts`.
 pub(crate) fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
     eventually(&format!("{command:?} shows {texts:?}"), WHILE, || {
         let printed = fleet.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
@@ -15,7 +15,8 @@ pub(crate) fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<(
     })
 }
 
-/// Applies a cluster file, and starts all its machines but the last `late` ones.
+/// Applies a cluster file, starts all its machines except the last `late`, and waits until they are
+/// Ready.
 pub(crate) fn form(
     fleet: &Fleet,
     planes: &[&str],
@@ -39,7 +40,7 @@ fn items(fleet: &Fleet, command: &[&str]) -> Result<Vec<Value>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_upgrade_goes_on_after_a_failure_a_dead_agent_and_a_killed_leader_and_takes_a_late_machine_along() -> Result<()> {
+fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (mut machines, lines) = form(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
@@ -87,7 +88,7 @@ fn an_upgrade_goes_on_after_a_failure_a_dead_agent_and_a_killed_leader_and_takes
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_plan_names_all_reasons_against_it_at_once_and_machines_are_drained_and_rebooted_within_their_budget() -> Result<()>
+fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()>
 {
     let fleet = Fleet::of(1)?;
     let (machines, _) = form(&fleet, &["cp1"], &["w1", "w2"], 0)?;
@@ -118,7 +119,7 @@ fn a_plan_names_all_reasons_against_it_at_once_and_machines_are_drained_and_rebo
 
 #[test]
 #[ignore = "e2e: needs swtpm"]
-fn a_worker_without_a_disk_takes_its_version_by_a_reboot_and_comes_back_by_its_tpm() -> Result<()> {
+fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
     let (fleet, mut tpm) = (Fleet::of(1)?, Swtpm::new()?);
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "token", &[]);
@@ -141,7 +142,8 @@ fn a_worker_without_a_disk_takes_its_version_by_a_reboot_and_comes_back_by_its_t
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
     fleet.done(&["cluster", "upgrade", "--to", TO, "--yes"])?;
     shows(&fleet, &["get", "nodes"], &["allows no eviction"])?;
-    // So it does not get to rehearse its reboot, and loses its power with that job open.
+    // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
+    // open.
     worker.freeze()?;
     plane.set_fault("")?;
     shows(&fleet, &["describe", "node", before["id"].as_str().context("no id")?], &["upgrade, Working"])?;

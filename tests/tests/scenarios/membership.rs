@@ -1,4 +1,5 @@
-//! Several servers of one fleet as operators see them: joining, voting, leading, leaving.
+//! Tests fleet membership through the CLI: joining, promotion, leadership transfer and removal of
+//! servers.
 
 use anyhow::Result;
 use muster_tests::{Fleet, SOON, eventually};
@@ -20,7 +21,7 @@ fn reasons(fleet: &Fleet) -> Result<Vec<String>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn three_servers_act_as_one_and_a_leader_that_is_removed_leaves_for_good() -> Result<()> {
+fn removed_leader_leaves_fleet_and_its_id_is_not_reused() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let listed = fleet.list()?;
     assert_eq!(states(&listed), [("1", "Leader"), ("2", "Follower"), ("3", "Follower")]);
@@ -53,7 +54,7 @@ fn three_servers_act_as_one_and_a_leader_that_is_removed_leaves_for_good() -> Re
     Ok(())
 }
 
-/// Whether a server that is asked alone knows of every member what only the leader knows.
+/// Lists the servers by querying only server `number`, and checks that this server answered.
 fn asked_alone(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
     let url = format!("https://{}:9445", fleet.servers[number].address());
     let list = fleet.json(&["server", "list", "--server", &url])?;
@@ -63,7 +64,7 @@ fn asked_alone(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_is_refused() -> Result<()> {
+fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in 0..3 {
         for server in asked_alone(&fleet, number)? {
@@ -87,8 +88,7 @@ fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_
         Ok(servers) if states(&servers).iter().all(|(id, _)| *id != "1") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    // The scenario's own context may be that of server 2 by now, and nobody removes their own
-    // access.
+    // The test's context may now belong to server 2, and users cannot remove their own access.
     let bob = fleet.servers[1].home().join("bob").display().to_string();
     eventually("another administrator", SOON, || {
         fleet.done(&["operator", "add", "bob", "--role", "administer", "--to", &bob]).map_err(|error| error.to_string())
@@ -100,7 +100,7 @@ fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_
 
 #[test]
 #[ignore = "e2e: slow"]
-fn without_a_majority_only_a_stale_list_is_given_and_it_says_so() -> Result<()> {
+fn reads_without_quorum_are_marked_stale() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in [1, 2] {
         fleet.servers[number].kill()?;
@@ -113,7 +113,8 @@ fn without_a_majority_only_a_stale_list_is_given_and_it_says_so() -> Result<()> 
     assert!(stale.stderr.contains("stale: what server 1 has"), "{stale:?}");
     assert_eq!(stale.stdout.lines().count(), 4, "{stale:?}");
 
-    // Every screen says it, and what only forwards to this server may go on doing so.
+    // Every command reports the quorum loss. A load balancer can exclude the quorum check and keep
+    // forwarding to this server.
     let status = fleet.muster(&["status"])?;
     assert_eq!(status.code, 5, "{status:?}");
     assert!(status.stdout.contains("none that a majority of the servers answers"), "{status:?}");
@@ -126,7 +127,7 @@ fn without_a_majority_only_a_stale_list_is_given_and_it_says_so() -> Result<()> 
     assert_eq!(nodes.code, 0, "{nodes:?}");
     assert!(nodes.stderr.contains("as of") && nodes.stderr.contains("no majority"), "{nodes:?}");
 
-    // Started again without a majority it says the same, and nothing else.
+    // A server that restarts without quorum reports the same state.
     fleet.servers[0].kill()?;
     fleet.servers[0].start()?;
     eventually("a list of one that was started again", SOON, || match fleet.muster(&["server", "list", "--stale"]) {
@@ -145,7 +146,7 @@ fn without_a_majority_only_a_stale_list_is_given_and_it_says_so() -> Result<()> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_leader_that_is_stopped_hands_over_before_it_ends() -> Result<()> {
+fn leader_transfers_leadership_on_graceful_shutdown() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let leader = fleet.leader()?;
     fleet.servers[leader].stop()?;

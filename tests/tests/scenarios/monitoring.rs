@@ -1,5 +1,5 @@
-//! Alerts and graphs in `deploy`, with a real Prometheus that scrapes a fleet to which machines
-//! come; and traces.
+//! Tests the alerts and dashboards in `deploy` with a real Prometheus that scrapes a fleet while
+//! machines join. Also tests trace export.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,8 +16,8 @@ use tonic::{Request, Response, Status};
 
 const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
 
-/// All expressions of the panels, as they are when somebody looks at the last minute of the job
-/// `muster`.
+/// Returns the queries of all Grafana panels, with the job set to `muster` and the rate interval to
+/// 1 minute.
 fn expressions(dashboard: &Value) -> Result<Vec<String>> {
     let panels = dashboard["panels"].as_array().context("no panels")?;
     let targets = panels.iter().filter_map(|panel| panel["targets"].as_array()).flatten();
@@ -25,7 +25,7 @@ fn expressions(dashboard: &Value) -> Result<Vec<String>> {
     expressions.map(|expression| Ok(expression?.replace("$job", "muster").replace("$__rate_interval", "1m"))).collect()
 }
 
-/// The names of our own metrics in a text.
+/// Returns the Muster metric names in `text`.
 fn metrics(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
         .filter(|word| word.starts_with("muster_"))
@@ -33,7 +33,7 @@ fn metrics(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 #[ignore = "e2e: needs Prometheus"]
-fn every_graph_shows_something_and_every_alert_is_about_a_metric_that_exists() -> Result<()> {
+fn every_panel_has_data_and_every_alert_metric_exists() -> Result<()> {
     let fleet = Fleet::of(3)?;
     let home = tempfile::tempdir()?;
     let prometheus = Prometheus::start(home.path(), &fleet.servers)?;
@@ -53,9 +53,9 @@ fn every_graph_shows_something_and_every_alert_is_about_a_metric_that_exists() -
     })?;
 
     let rules = std::fs::read_to_string(Path::new(DEPLOY).join("prometheus/muster.rules.yaml"))?;
-    // Nobody is refused here, and nothing is away: those series exist all the same.
+    // These series must exist even though nothing was rejected or disconnected.
     for metric in metrics(&rules) {
-        // A histogram has series with longer names only.
+        // Match by prefix, because a histogram only has series with suffixes.
         let series = format!("count({{__name__=~\"{metric}.*\"}})");
         ensure!(!prometheus.query(&series)?.is_empty(), "{metric} does not exist");
     }
@@ -63,7 +63,7 @@ fn every_graph_shows_something_and_every_alert_is_about_a_metric_that_exists() -
 }
 
 #[test]
-fn each_alert_leads_to_its_section_of_the_page_for_whoever_is_on_call() -> Result<()> {
+fn every_alert_links_to_its_runbook_section() -> Result<()> {
     let rules = std::fs::read_to_string(Path::new(DEPLOY).join("prometheus/muster.rules.yaml"))?;
     let page = std::fs::read_to_string(Path::new(DEPLOY).join("../docs/operations.md"))?;
     let alerts: Vec<&str> = rules.split("- alert: ").skip(1).collect();
@@ -81,7 +81,7 @@ fn each_alert_leads_to_its_section_of_the_page_for_whoever_is_on_call() -> Resul
     Ok(())
 }
 
-/// Keeps the spans that it gets.
+/// An OTLP collector that stores the spans it receives.
 #[derive(Clone, Default)]
 struct Collector(Arc<Mutex<Vec<Span>>>);
 
@@ -106,7 +106,7 @@ impl Collector {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn a_collector_gets_a_trace_of_each_call_with_the_command_that_it_carried_out() -> Result<()> {
+async fn exported_trace_links_rpc_span_to_command_span() -> Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let traces = format!("http://{}", listener.local_addr()?);
     let collector = Collector::default();

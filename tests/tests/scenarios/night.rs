@@ -1,5 +1,5 @@
-//! Ten ways to be dead, and what an operator reads of each: in a browser, in the terminal
-//! dashboard, in `status` and in `doctor`.
+//! Injects 10 kinds of failure and checks how each is reported in the web dashboard, the terminal
+//! dashboard, `status` and `doctor`.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,19 +10,19 @@ use muster_tests::{Browser, ClusterFile, Fleet, MOMENT, Machine, SOON, Server, T
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
-/// The promise for what closes its connection.
+/// Time limit for reporting a failure that closes the connection.
 const CLOSED: Duration = Duration::from_secs(5);
-/// The promise for what vanishes.
+/// Time limit for reporting a failure that leaves the connection silent.
 const VANISHED: Duration = Duration::from_secs(35);
-/// The host of the machine whose network is cut. Those before it have the servers.
+/// Index of the network host whose link is cut. The servers use the lower indices.
 const CUT_HOST: usize = 3;
-/// Each has a pool of its own, so that it needs a person as soon as it is away.
+/// Worker names. Each worker has its own pool, so its failure needs attention immediately.
 const WORKERS: [&str; 9] = ["power", "cut", "killed", "stopped", "kubelet", "locked", "well", "bare", "late"];
 
-/// What must be read: a part of what is wrong, of the reason, and of the command.
+/// Expected fragments of the problem, the cause and the suggested command.
 type Words<'a> = [&'a str; 3];
 
-/// A fleet, and an operator who has both dashboards open.
+/// A fleet with the web and terminal dashboards open.
 struct Night {
     terminal: Terminal,
     browser: Browser,
@@ -45,7 +45,8 @@ fn until<T>(what: &str, within: Duration, mut look: impl FnMut() -> Result<T>) -
     eventually(what, within, || look().map_err(|error| format!("{error:#}")))
 }
 
-/// More time where processes wait for a processor. The promises are not made for such a host.
+/// Returns extra time if the host is overloaded, because the time limits do not apply to such a
+/// host.
 fn allowance() -> Duration {
     let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     let load: usize = load.split('.').next().and_then(|whole| whole.parse().ok()).unwrap_or(0);
@@ -73,7 +74,8 @@ impl Night {
         self.runtime.block_on(self.browser.text())
     }
 
-    /// Waits until the page, which nobody loads anew, shows `what`, no later than promised.
+    /// Waits, without reloading, until the page shows `what`. Fails if that takes longer than
+    /// `promised` from `since`.
     fn notices(&self, what: &str, since: Instant, promised: Duration) -> Result<()> {
         let left = (promised + allowance()).saturating_sub(since.elapsed());
         until(&format!("{what:?} within {promised:?}"), left, || has_all(&self.page()?, &[what]))?;
@@ -81,7 +83,8 @@ impl Night {
         Ok(())
     }
 
-    /// Finds the words and one and the same sentence in all four places, and gives that sentence.
+    /// Waits until both dashboards, `status` and `doctor` show `words` and the same summary
+    /// sentence. Returns that sentence.
     fn reads(&mut self, words: Words<'_>, code: i32) -> Result<String> {
         until(&format!("{words:?} in all places"), SOON, || {
             has_all(&self.page()?, &words)?;
@@ -101,10 +104,10 @@ impl Night {
         })
     }
 
-    /// Goes down the terminal's list of problems until the words are on the screen.
+    /// Scrolls the terminal dashboard's problem list until `words` are on screen.
     fn in_terminal(&mut self, words: &[&str]) -> Result<()> {
         self.terminal.press("g")?;
-        // Keys that come before the next frame would move the first lines out before they are
+        // Wait for a redraw. Earlier key presses would scroll the first lines away before they are
         // drawn.
         until("the top of the list", CLOSED, || {
             let text = self.terminal.sees(MOMENT, &[])?;
@@ -118,7 +121,8 @@ impl Night {
         })
     }
 
-    /// Seven ways for a machine, and a stop on purpose. The slow ones begin first.
+    /// Injects 7 kinds of machine failure and one deliberate stop. Those that take longest to
+    /// detect start first.
     fn machines_die(&mut self, network: &Network) -> Result<()> {
         let vanished = Instant::now();
         self.machine("power")?.freeze()?;
@@ -157,7 +161,7 @@ impl Night {
         Ok(())
     }
 
-    /// Lists, counts and `wait` do not take the dead for Ready.
+    /// Checks that lists, counts and `wait` do not treat failed machines as Ready.
     fn only_the_living_are_ready(&mut self) -> Result<()> {
         has_all(&self.fleet.done(&["get", "nodes"])?, &["MESSAGE", "power worker Away (was Ready)", "fell silent"])?;
         has_all(&self.fleet.done(&["get", "clusters"])?, &["0/1 (1 away)", "2/9 (4 away)"])?;
@@ -171,7 +175,7 @@ impl Night {
         Ok(())
     }
 
-    /// Three ways for servers.
+    /// Injects 3 kinds of server failure: leader loss, quorum loss and loss of all servers.
     fn servers_die(&mut self) -> Result<()> {
         let away = self.node("power")?["away"].clone();
         let leader = self.fleet.leader()?;
@@ -180,7 +184,7 @@ impl Night {
         self.notices(&format!("First: server {id} "), killed, CLOSED)?;
         let fix = format!("muster server remove {id}");
         let sentence = self.reads(["does not answer", "the fleet stops when no majority", &fix], 9)?;
-        // Eight machines and the server. The machines that live have gone to another server.
+        // 8 machines plus the server. The healthy machines have moved to another server.
         ensure!(sentence.starts_with("9 things need you"), "{sentence}");
         ensure!(self.node("power")?["away"] == away, "another leader tells another time than {away}");
 
@@ -200,11 +204,11 @@ impl Night {
         Ok(())
     }
 
-    /// Does what the screens have said.
+    /// Applies the suggested fixes and waits until the fleet is healthy.
     fn all_is_mended(&mut self, network: &Network) -> Result<()> {
         network.heal()?;
         until("the lock is lifted", SOON, || self.fleet.done(&["node", "unlock", "locked", "--yes"]))?;
-        // Restarted, so that none waits for the end of a pause.
+        // Restart the agents so that none waits for a backoff.
         for name in WORKERS.into_iter().chain(["cp"]) {
             self.machine(name)?.set_fault("")?;
             self.switch_on(name)?;
@@ -219,7 +223,7 @@ impl Night {
 
 #[test]
 #[ignore = "e2e: needs root and Chromium"]
-fn each_way_to_be_dead_is_read_with_its_reason_and_its_command_in_all_four_places() -> Result<()> {
+fn failures_show_cause_and_fix_in_dashboards_status_and_doctor() -> Result<()> {
     let network = Network::new(CUT_HOST + 1)?;
     let fleet = Fleet::on(&network, 3)?;
     let (first, runtime) = (&fleet.servers[0], Runtime::new()?);
@@ -230,7 +234,8 @@ fn each_way_to_be_dead_is_read_with_its_reason_and_its_command_in_all_four_place
     for enrolment in file.apply(first)? {
         machines.insert(enrolment.node.clone(), (fleet.machine(&enrolment.node)?, enrolment.line));
     }
-    // Never started: it is the operator's own machine, outside of the servers' namespaces.
+    // This server is never started. It acts as the user's workstation, outside the servers' network
+    // namespaces.
     let desk = Server::prepared("info")?;
     let config = fleet.operator_config().display().to_string();
     let log = desk.home().join("dashboard.log");

@@ -1,5 +1,5 @@
-//! The page for whoever is on call: each of its commands does what the page says, from top to
-//! bottom.
+//! Runs the commands in the runbook `docs/operations.md` from top to bottom and checks their
+//! documented output.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -11,28 +11,28 @@ use muster_tests::runbook::{Action, Step, filled_in, shows, steps};
 use muster_tests::{Background, ClusterFile, Fleet, Machine, SOON, Server, Shell, WHILE, binaries, eventually};
 
 const PAGE: &str = "docs/operations.md";
-/// The section that needs no fleet: a test of its own types it meanwhile.
+/// The section that needs no fleet. A separate test runs it.
 const CAPACITY: &str = "Capacity";
-/// The section that needs real Kubernetes: tests/lab/restore.sh types it.
+/// The section that needs real Kubernetes. `tests/lab/restore.sh` runs it.
 const RESTORE: &str = "A cluster's only control plane is lost";
-/// Commands that only look: their reader types them again until they show what is awaited.
+/// Read-only commands, which are retried until they print the expected output.
 const LOOKS: [&str; 6] = ["status", "list", "doctor", "get", "verify", "journalctl"];
 
-/// Something that goes wrong.
+/// A function that injects a fault.
 type Fault = fn(&mut Scenario) -> Result<()>;
 
-/// Three servers, a machine that has joined, and an operator who reads the page.
+/// The runbook's environment: 3 servers, a joined machine and a user's home directory.
 struct Scenario {
     fleet: Fleet,
     machine: Machine,
     here: tempfile::TempDir,
-    /// Place of the host that the page calls new.
+    /// Index of the server that the runbook calls `new`.
     new: usize,
-    /// What is to go wrong before which section.
+    /// Faults to inject, each with the section that it precedes.
     faults: VecDeque<(&'static str, Fault)>,
-    /// Everything that was printed.
+    /// The output of all commands so far.
     printed: String,
-    /// A command that waits for others.
+    /// A background command that waits for later commands, and its host.
     waiting: Option<(Background, String)>,
 }
 
@@ -75,7 +75,7 @@ impl Scenario {
         for folder in ["data", "data-seal", "operator"] {
             fs::remove_dir_all(server.home().join(folder))?;
         }
-        // The files that somebody kept elsewhere.
+        // Copy in the backup files, which the user stored elsewhere.
         for file in ["fleet-new-root.muster", "backup.key"] {
             fs::copy(self.here.path().join(file), server.home().join(file))?;
         }
@@ -127,8 +127,8 @@ impl Scenario {
         }
     }
 
-    /// Puts sections into the settings of the server that the page speaks of, in the place of those
-    /// of the same name.
+    /// Writes TOML sections to the settings of the runbook's host `server`, replacing sections of
+    /// the same name.
     fn sets(&mut self, settings: &str) -> Result<()> {
         let settings: toml::Table = self.shell("server")?.led(settings)?.parse()?;
         let path: PathBuf = self.server("server")?.settings_file();
@@ -153,7 +153,7 @@ impl Scenario {
     }
 }
 
-/// Types a command, which must end with this code and print these lines; gives all that it printed.
+/// Runs a command, checks its exit code and expected lines, and returns its output.
 fn typed(shell: &Shell, text: &str, code: i32, shown: &[String]) -> Result<String> {
     let is_look = text.split(' ').any(|word| LOOKS.contains(&word));
     let ran = eventually(text, WHILE, || match shell.types(text) {
@@ -170,7 +170,7 @@ fn page() -> Result<Vec<Step>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_host_is_measured_with_the_command_on_the_page() -> Result<()> {
+fn runbook_capacity_commands_work_as_documented() -> Result<()> {
     let home = tempfile::tempdir()?;
     let mut typed_any = false;
     for step in page()?.iter().filter(|step| step.section == CAPACITY) {
@@ -184,7 +184,7 @@ fn a_host_is_measured_with_the_command_on_the_page() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn every_command_on_the_page_for_whoever_is_on_call_does_what_the_page_says() -> Result<()> {
+fn runbook_commands_work_as_documented() -> Result<()> {
     let steps = page()?;
     ensure!(steps.len() > 40, "only {} commands were found: are they still typed after a prompt?", steps.len());
     let mut scenario = Scenario::start()?;

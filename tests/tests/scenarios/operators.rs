@@ -1,4 +1,4 @@
-//! People who command a fleet: each by name and key, with a role, until somebody takes that back.
+//! Tests user accounts: roles, revocation and the audit log.
 
 use std::fs;
 use std::thread;
@@ -7,10 +7,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, Fleet, MOMENT, Server, eventually};
 
-/// How soon a revocation must bite.
+/// Time limit for a revocation to take effect.
 const BITES_WITHIN: Duration = Duration::from_secs(5);
 
-/// Adds an operator; gives the path of the settings that go to its owner.
+/// Adds a user and returns the path of the user's config file.
 fn add(server: &Server, name: &str, role: &str) -> Result<String> {
     let folder = server.home().join(name).display().to_string();
     server.done(&["operator", "add", name, "--role", role, "--to", &folder])?;
@@ -19,7 +19,7 @@ fn add(server: &Server, name: &str, role: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_operator_does_what_the_role_says_and_nothing_once_revoked_not_even_on_an_open_stream() -> Result<()> {
+fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let ann = add(&server, "ann", "look")?;
@@ -49,14 +49,14 @@ fn an_operator_does_what_the_role_says_and_nothing_once_revoked_not_even_on_an_o
 
 #[test]
 #[ignore = "e2e: slow"]
-fn root_on_a_servers_host_can_make_a_new_administrator_which_everybody_sees() -> Result<()> {
+fn root_on_server_host_can_recreate_administrator_with_event() -> Result<()> {
     let server = Server::founded()?;
     let last = server.muster(&["operator", "revoke", "server-1", "--yes"])?;
     ensure!(last.code != 0 && last.stderr.contains("last administrator"), "{last:?}");
     let bob = add(&server, "bob", "administer")?;
     server.done(&["operator", "revoke", "server-1", "--yes", "--config", &bob])?;
     ensure!(server.muster(&["status"])?.code != 0, "the host's operator was revoked");
-    // An empty file asks for another key.
+    // An empty key file requests a new key.
     let config = server.operator_config();
     fs::write(config.with_file_name("local.key"), "")?;
     eventually("a new operator of the host", 2 * MOMENT, || {
@@ -70,7 +70,7 @@ fn root_on_a_servers_host_can_make_a_new_administrator_which_everybody_sees() ->
 }
 
 #[test]
-fn who_did_what_is_exported_and_an_edited_copy_is_found_without_a_server() -> Result<()> {
+fn tampered_audit_export_is_detected_offline() -> Result<()> {
     let mut server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     add(&server, "ann", "look")?;
@@ -91,7 +91,7 @@ fn who_did_what_is_exported_and_an_edited_copy_is_found_without_a_server() -> Re
 
 #[test]
 #[ignore = "e2e: slow"]
-fn what_a_revoked_operator_made_is_listed_and_can_be_ended() -> Result<()> {
+fn credentials_created_by_revoked_user_are_listed_and_revocable() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let at = |name: &str| server.home().join(name).display().to_string();
@@ -125,7 +125,7 @@ fn what_a_revoked_operator_made_is_listed_and_can_be_ended() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn nobody_ends_their_own_access_without_force() -> Result<()> {
+fn revoking_own_access_requires_force() -> Result<()> {
     let fleet = Fleet::of(2)?;
     let bob = add(&fleet.servers[0], "bob", "administer")?;
     for command in [["server", "remove", "1", "--yes"], ["operator", "revoke", "server-1", "--yes"]] {
@@ -141,7 +141,7 @@ fn nobody_ends_their_own_access_without_force() -> Result<()> {
 }
 
 #[test]
-fn the_log_names_who_was_refused_which_call_and_does_not_repeat_itself() -> Result<()> {
+fn denied_calls_are_logged_once_with_user_and_rpc() -> Result<()> {
     let server = Server::founded()?;
     let ann = add(&server, "ann", "look")?;
     for _ in 0..3 {

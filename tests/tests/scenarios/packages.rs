@@ -1,5 +1,5 @@
-//! What the packages of `deploy/package.sh` promise to whoever runs a fleet, as far as it can be
-//! read off their sources. `tests/packages/run.sh` installs them.
+//! Static checks on the sources of the packages that `deploy/package.sh` builds.
+//! `tests/packages/run.sh` tests their installation.
 
 use std::process::Command;
 
@@ -12,7 +12,7 @@ fn below(folder: &str) -> Vec<Tracked> {
 }
 
 #[test]
-fn every_script_that_packages_run_or_are_made_by_is_one_for_its_shell() {
+fn packaging_scripts_have_valid_shell_syntax() {
     for file in below("deploy/").iter().chain(&below("tests/packages/")) {
         let shell = match file.text.lines().next() {
             Some("#!/bin/sh") => "sh",
@@ -25,11 +25,11 @@ fn every_script_that_packages_run_or_are_made_by_is_one_for_its_shell() {
 }
 
 #[test]
-fn no_package_starts_a_server_restarts_one_or_deletes_its_data() {
+fn packages_never_start_or_restart_server_or_delete_data() {
     let mut scripts = below("deploy/packages/deb/muster/");
     scripts.extend(below("deploy/packages/muster.spec"));
     for file in &scripts {
-        // What is only said to a person may name all of it.
+        // Comments and `echo` lines may mention these actions.
         let acts = |line: &&str| !["#", "echo "].iter().any(|word| line.starts_with(word));
         for line in file.text.lines().map(str::trim_start).filter(acts) {
             let touches = line.contains("muster.service")
@@ -41,7 +41,7 @@ fn no_package_starts_a_server_restarts_one_or_deletes_its_data() {
 }
 
 #[test]
-fn every_unit_and_every_example_is_in_a_package() {
+fn every_unit_and_example_config_is_packaged() {
     let contents = std::fs::read_to_string(root().join("deploy/packages/contents.sh")).unwrap();
     for folder in ["deploy/systemd/", "deploy/sysusers/", "deploy/tmpfiles/", "deploy/config/"] {
         for file in below(folder) {
@@ -52,7 +52,7 @@ fn every_unit_and_every_example_is_in_a_package() {
 }
 
 #[test]
-fn units_that_run_no_kubeadm_have_no_privileges() {
+fn units_that_do_not_run_kubeadm_are_unprivileged() {
     for unit in ["muster.service", "muster-agent-console.service"] {
         let text = std::fs::read_to_string(root().join("deploy/systemd").join(unit)).unwrap();
         for wanted in [

@@ -1,5 +1,5 @@
-//! The fleet's pages from a server, on another device of an operator's: a client that trusts the
-//! web, has no certificate, and keeps a cookie.
+//! Tests the server-hosted dashboard from a user's second device: an HTTPS client with a web trust
+//! store, a session cookie and no client certificate.
 
 use std::fs;
 use std::io::Read as _;
@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{ClusterFile, SOON, Server, WebAuthority, eventually};
 
-/// How soon a revocation must bite.
+/// Time limit for a revocation to take effect.
 const BITES_WITHIN: Duration = Duration::from_secs(5);
 
-/// The value of a hidden field.
+/// Returns the value of a hidden form field.
 fn field(page: &str, name: &str) -> Result<String> {
     let rest = page.split_once(&format!(r#"name="{name}" value=""#)).with_context(|| format!("no {name}: {page}"))?.1;
     Ok(rest.split('"').next().unwrap_or_default().to_owned())
@@ -20,7 +20,7 @@ fn field(page: &str, name: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_operator_lets_a_machine_in_from_a_telephone_under_the_own_name_until_revoked() -> Result<()> {
+fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
     let (mut server, authority) = (Server::prepared("info")?, WebAuthority::new()?);
     server.serve_pages(&authority)?;
     server.start()?;
@@ -73,7 +73,7 @@ fn an_operator_lets_a_machine_in_from_a_telephone_under_the_own_name_until_revok
     ensure!(open.read(&mut [0; 1024])? > 0, "the stream is open");
     server.done(&["operator", "revoke", "ann", "--yes"])?;
     let began = Instant::now();
-    // It ends, and that is all that is to be heard.
+    // Only the end of the stream matters, not its content or error.
     let _ = open.read_to_end(&mut Vec::new());
     ensure!(began.elapsed() < BITES_WITHIN, "{:?}", began.elapsed());
     ensure!(telephone.get("/")?.code == 303, "signed out");
@@ -86,7 +86,7 @@ fn an_operator_lets_a_machine_in_from_a_telephone_under_the_own_name_until_revok
 }
 
 #[test]
-fn a_server_without_pages_says_so_and_one_without_the_key_of_its_certificate_does_not_start() -> Result<()> {
+fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
     let (mut server, authority) = (Server::prepared("info")?, WebAuthority::new()?);
     server.start()?;
     server.wait_ready()?;

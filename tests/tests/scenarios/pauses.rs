@@ -1,5 +1,5 @@
-//! Muster starts nothing disruptive after a clock jump, a restore or a rollback, says why, and
-//! recovers.
+//! Checks that Muster pauses disruptive operations after a clock jump, a restore or a rollback,
+//! reports the reason, and recovers.
 
 use std::fs;
 use std::process::Command;
@@ -52,7 +52,7 @@ fn cluster_file() -> ClusterFile {
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &[]).pool("w", "worker", "bound", &[])
 }
 
-/// Starts a server with its own clock, and applies the cluster file with `more` appended.
+/// Starts a server with an adjustable clock and applies the cluster file with `more` appended.
 fn server_with(more: &str) -> Result<(Server, Clock)> {
     let clock = Clock::new()?;
     let mut server = Server::prepared_with(&ServerSettings { clock: Some(clock.clone()), ..Default::default() })?;
@@ -82,7 +82,8 @@ fn join(server: &Server, names: &[&str]) -> Result<Vec<Machine>> {
     Ok(machines)
 }
 
-/// Restarts the server with its clock at that offset, and waits until the state's time follows.
+/// Restarts the server with a clock offset of `seconds` and waits until the replicated state's time
+/// follows.
 fn restart_at(server: &mut Server, clock: &Clock, seconds: i64) -> Result<()> {
     server.stop()?;
     clock.set(seconds)?;
@@ -97,7 +98,7 @@ fn restart_at(server: &mut Server, clock: &Clock, seconds: i64) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn agents_that_got_postdated_certificates_attach_again_once_the_clock_is_right() -> Result<()> {
+fn agents_with_postdated_certificates_reconnect_after_clock_fix() -> Result<()> {
     let (mut server, clock) = server_with("")?;
     let _machines = join(&server, &["cp1", "w1"])?;
     restart_at(&mut server, &clock, 30 * DAY)?;
@@ -112,7 +113,7 @@ fn agents_that_got_postdated_certificates_attach_again_once_the_clock_is_right()
 
 #[test]
 #[ignore = "e2e: slow"]
-fn certificates_are_not_renewed_because_the_clock_was_ahead() -> Result<()> {
+fn forward_clock_jump_triggers_no_control_plane_renewal() -> Result<()> {
     let (mut server, clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "cp2", "cp3"])?;
     machines.iter_mut().try_for_each(Machine::stop)?;
@@ -131,7 +132,7 @@ fn certificates_are_not_renewed_because_the_clock_was_ahead() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Result<()> {
+fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
     let hours = |from: i64, to: i64| {
         let [from, to] = [from, to].map(|hours| (now_s() / HOUR + hours) % 24);
         format!("      reboot: when-required\n  maintenance: [\"{from:02}:00-{to:02}:00\"]\n")
@@ -141,7 +142,7 @@ fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Res
     machines[1].set_fault("RebootRequired")?;
     shows(&server, &["cluster", "describe", "prod"], &["waits for the maintenance hours"])?;
 
-    // A short jump does not move the state's time, so this pause ends by itself.
+    // A short jump does not move the replicated state's time, so this pause ends automatically.
     clock.set(-HOUR / 4)?;
     shows(&server, &["status"], &["Muster has paused prod"])?;
     clock.set(0)?;
@@ -169,7 +170,7 @@ fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Res
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_only_voter_that_was_rolled_back_repeats_no_reboot() -> Result<()> {
+fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
     machines[0].report_fault(&server, "Blocks=w1")?;
@@ -183,7 +184,8 @@ fn an_only_voter_that_was_rolled_back_repeats_no_reboot() -> Result<()> {
     shows(&server, &["describe", "node", "w2"], &["last reboot ended"])?;
     shows(&server, &["status"], &["All is well"])?;
 
-    // The agents' evidence must outlast their restart, and a log that has grown past it again.
+    // Agents must still detect the rollback after they restart and after the log has grown past the
+    // lost index.
     machines.iter_mut().try_for_each(Machine::stop)?;
     let lost_index = |server: &Server| {
         anyhow::Ok(server.json(&["status"])?["appliedIndex"].as_str().context("no index")?.parse::<u64>()?)
@@ -209,7 +211,7 @@ fn an_only_voter_that_was_rolled_back_repeats_no_reboot() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_cluster_that_was_created_after_the_backup_is_adopted_and_not_initialised_again() -> Result<()> {
+fn cluster_created_after_backup_is_adopted_not_reinitialised() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let [backup, key, config] = ["backup", "key", "server.toml"].map(|it| server.home().join(it).display().to_string());
     server.done(&["backup", &backup, "--key-file", &key])?;

@@ -1,10 +1,10 @@
-//! What a lab does each week: a worker gets a new disk and comes back as what it was, the cluster
-//! is torn down, and built again under the same name with the same machines.
+//! Tests a typical lab cycle: a worker gets a new disk and returns under its old name, then the
+//! cluster is deleted and recreated with the same name and machines.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{ClusterFile, Machine, SOON, Server, eventually};
 
-/// Both machines join a new cluster `lab`.
+/// Creates the cluster `lab` and joins both machines to it.
 fn build(server: &Server, control_plane: &mut Machine, worker: &mut Machine) -> Result<()> {
     let file =
         ClusterFile::new("lab").pool("cp", "control-plane", "bound", &["cp-1"]).pool("w", "worker", "token", &[]);
@@ -21,7 +21,7 @@ fn worker_name(server: &Server) -> Result<String> {
     Ok(nodes["items"][0]["name"].as_str().with_context(|| format!("no worker is Ready: {nodes}"))?.to_owned())
 }
 
-/// The command that is printed below the table of nodes, as an operator pastes it.
+/// Waits for the approve command that `muster get nodes` suggests, and returns its arguments.
 fn printed_command(server: &Server) -> Result<Vec<String>> {
     eventually("a command for the machine that waits", SOON, || {
         let listed = server.muster(&["get", "nodes"]).map_err(|error| error.to_string())?;
@@ -34,7 +34,7 @@ fn printed_command(server: &Server) -> Result<Vec<String>> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_lab_is_torn_down_and_built_again_with_the_same_name_and_machines() -> Result<()> {
+fn deleted_cluster_can_be_recreated_with_same_name_and_machines() -> Result<()> {
     let server = Server::founded()?;
     let (mut control_plane, mut worker) = (server.machine("h1")?, server.machine("h2")?);
     build(&server, &mut control_plane, &mut worker)?;
@@ -54,7 +54,8 @@ fn a_lab_is_torn_down_and_built_again_with_the_same_name_and_machines() -> Resul
     worker.lose_state()?;
     let deleted =
         eventually("nobody is attached", SOON, || match server.muster(&["cluster", "delete", "lab", "--yes"]) {
-            // The API server is gone, so the cluster cannot be given its renewals back.
+            // Exit code 1: the API server is gone, so automatic approval of certificate renewals
+            // cannot be restored.
             Ok(deleted) if deleted.code == 1 && deleted.stdout.contains("deleted") => Ok(deleted),
             other => Err(format!("{other:?}")),
         })?;

@@ -1,18 +1,19 @@
-//! Enrolments that must not succeed, with the real programs: each ends with a sentence that names
-//! the thing and the fix, and with its exit code.
+//! Tests rejected enrolments with the real binaries. Each must end with the documented exit code
+//! and a message that names the problem and the fix.
 
 use anyhow::{Context as _, Result};
 use muster_tests::{ClusterFile, EnrolmentEndpoint, MOMENT, Machine, SOON, Server, eventually};
 use serde_json::Value;
 
-/// The code of an agent that its fleet refused.
+/// Exit code of an agent that the fleet rejected.
 const REFUSED: i32 = 8;
-/// The code of input that makes no sense.
+/// Exit code for invalid input.
 const INVALID: i32 = 3;
-/// The code of a command in conflict with what is there.
+/// Exit code for a command that conflicts with the current state.
 const CONFLICT: i32 = 4;
 
-/// A server with two clusters: `prod` with pools of each admission, `other` with one.
+/// Starts a server with 2 clusters: `prod` with approval and token pools, and `other` with one
+/// token pool.
 fn two_clusters() -> Result<(Server, EnrolmentEndpoint)> {
     let server = Server::founded()?;
     ClusterFile::new("prod")
@@ -30,12 +31,13 @@ fn token(server: &Server, args: &[&str]) -> Result<String> {
     made["token"].as_str().map(str::to_owned).context("no token was printed")
 }
 
-/// The public part of a token.
+/// Returns the ID of a token, which is its public part.
 fn id_of(token: &str) -> &str {
     token.split('-').nth(1).unwrap_or_default()
 }
 
-/// Runs the machine to its end and checks code and words of the last line.
+/// Runs the agent until it exits. Checks that it was rejected, that its last log line contains
+/// `words`, and that it did not log the token.
 fn refused(
     machine: &mut Machine,
     endpoint: &EnrolmentEndpoint,
@@ -57,7 +59,7 @@ fn node_of(server: &Server, fingerprint: &str) -> Result<Option<Value>> {
     Ok(server.nodes()?.into_iter().find(|node| node["keyFingerprint"] == fingerprint))
 }
 
-/// Waits until the machine is in the queue; gives its record.
+/// Waits until the machine is pending approval and returns its node.
 fn pending(server: &Server, machine: &Machine) -> Result<Value> {
     machine.wait_log(SOON, &["waiting for approval"])?;
     let fingerprint = machine.fingerprint()?;
@@ -76,7 +78,7 @@ fn wait_phase(server: &Server, fingerprint: &str, phase: &str) -> Result<Value> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_admits_nobody() -> Result<()> {
+fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
 
@@ -123,7 +125,7 @@ fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_
     let words = ["it is for a worker", "asks for control-plane"];
     refused(&mut server.machine("climber")?, &endpoint, &worker, &["--role", "control-plane"], &words)?;
 
-    // None of them left a node behind, and none of the tokens that did not fit was used up.
+    // The rejections created no nodes and did not consume the mismatched tokens.
     assert_eq!(server.nodes()?.len(), 1);
     for (token, name) in [(&elsewhere, "worker-9"), (&worker, "")] {
         let mut rightful = server.machine(&format!("rightful-{}", id_of(token)))?;
@@ -131,8 +133,8 @@ fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_
         rightful.run(&endpoint, Some(token), more)?;
         wait_phase(&server, &rightful.fingerprint_soon()?, "WaitingForInit")?;
     }
-    // Whoever came with a token that was used up, or had ended, was told of; the first on the
-    // winner's own page.
+    // Each use of a spent, expired or revoked token raises an event. The event for the spent token
+    // belongs to the node that consumed it.
     let events = server.events()?;
     let misuses: Vec<&Value> = events.iter().filter(|event| event["reason"] == "TokenMisused").collect();
     assert_eq!(misuses.len(), 3, "{events:?}");
@@ -146,7 +148,7 @@ fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_server_that_does_not_prove_the_pin_is_told_nothing_and_both_pins_are_named() -> Result<()> {
+fn pin_mismatch_keeps_token_unused_and_reports_both_pins() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
     let wrong = EnrolmentEndpoint { pin: format!("sha256:{}", "ab".repeat(32)), ..endpoint.clone() };
@@ -156,7 +158,7 @@ fn a_server_that_does_not_prove_the_pin_is_told_nothing_and_both_pins_are_named(
     let log = machine.log();
     let last = log.lines().last().unwrap_or_default();
     assert!(last.contains(&wrong.pin) && last.contains(&endpoint.pin), "wanted and seen are not both in: {last}");
-    // The token is as good as new.
+    // The token is still unused.
     let mut undeceived = server.machine("undeceived")?;
     undeceived.run(&endpoint, Some(&token), &[])?;
     wait_phase(&server, &undeceived.fingerprint_soon()?, "WaitingForInit")?;
@@ -169,7 +171,7 @@ fn a_server_that_does_not_prove_the_pin_is_told_nothing_and_both_pins_are_named(
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_second_machine_of_the_same_hardware_waits_and_takes_the_place_only_when_told_to_replace() -> Result<()> {
+fn duplicate_hardware_waits_for_approval_and_needs_replace_flag() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
     let mut first = server.machine("first")?;
@@ -177,7 +179,7 @@ fn a_second_machine_of_the_same_hardware_waits_and_takes_the_place_only_when_tol
     let first_key = first.fingerprint_soon()?;
     wait_phase(&server, &first_key, "WaitingForInit")?;
 
-    // Another box with the same UUID: its own good token gets it into the queue only.
+    // Another machine with the same UUID only reaches the approval queue, even with a valid token.
     let mut clone = server.machine("clone")?.with_hardware_of(&first);
     clone.run(&endpoint, Some(&prod(&["--node", "worker-2"])?), &[])?;
     let node = pending(&server, &clone)?;
@@ -191,7 +193,7 @@ fn a_second_machine_of_the_same_hardware_waits_and_takes_the_place_only_when_tol
     assert!(refused.stderr.contains("--beside"), "{refused:?}");
     server.done(&["node", "deny", id, "--reason", "a clone", "--yes"])?;
 
-    // The first box itself, with a new disk.
+    // The original machine returns with a new disk.
     first.lose_state()?;
     first.run(&endpoint, Some(&prod(&["--pool", "worker"])?), &[])?;
     let node = pending(&server, &first)?;
@@ -212,7 +214,7 @@ fn a_second_machine_of_the_same_hardware_waits_and_takes_the_place_only_when_tol
 }
 
 #[test]
-fn a_denied_machine_gets_nothing_and_an_approval_of_something_else_is_refused() -> Result<()> {
+fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let mut denied = server.machine("denied")?;
     denied.run(&endpoint, None, &["--once"])?;
@@ -221,12 +223,12 @@ fn a_denied_machine_gets_nothing_and_an_approval_of_something_else_is_refused() 
     assert_eq!(denied.wait_end(SOON)?, REFUSED, "{}", denied.log());
     let last = denied.log().lines().last().unwrap_or_default().to_owned();
     assert!(last.contains("an operator denied this machine: not one of ours"), "{last}");
-    // Not even with a good token, and not later.
+    // The denial persists, even with a valid token.
     let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
     refused(&mut denied, &endpoint, &token, &[], &["an operator denied this machine"])?;
     assert!(!denied.state_dir().join("identity.json").exists());
 
-    // What the operator saw is not what is there any more.
+    // Approval fails if the given fingerprint differs from the machine's.
     let mut changed = server.machine("changed")?;
     changed.run(&endpoint, None, &["--labels", "rack=r1"])?;
     let seen = pending(&server, &changed)?;
@@ -242,7 +244,7 @@ fn a_denied_machine_gets_nothing_and_an_approval_of_something_else_is_refused() 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_locked_node_is_told_nothing_until_it_is_unlocked_and_a_removed_one_never_again() -> Result<()> {
+fn locked_node_waits_for_unlock_and_removed_node_needs_approval() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let endpoint = server.endpoint()?;
@@ -253,7 +255,7 @@ fn a_locked_node_is_told_nothing_until_it_is_unlocked_and_a_removed_one_never_ag
     let fingerprint = machine.fingerprint()?;
     let node = wait_phase(&server, &fingerprint, "Locked")?;
     assert!(node["message"].as_str().is_some_and(|text| text.contains("under suspicion")), "{node}");
-    // It comes again and again and gets nothing: no step after the one that ran.
+    // The restarted agent is rejected and runs no further step.
     machine.kill()?;
     let before = machine.rehearsed();
     machine.run(&endpoint, None, &["--once"])?;

@@ -1,4 +1,4 @@
-//! `muster demo`: what a newcomer types first, and an operator before the machines come.
+//! Tests `muster demo`, both standalone and against an existing fleet.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ fn assert_ready(output: &Output, all: usize) {
 }
 
 #[test]
-fn eleven_machines_become_ready_although_the_leader_is_killed_and_the_rehearsal_ends_by_itself() -> Result<()> {
+fn default_demo_survives_leader_kill_and_exits() -> Result<()> {
     let output = rehearse(&[])?;
     assert_ready(&output, 11);
     assert!(output.stderr.contains("kubeadm is simulated; everything else is real"), "{output:?}");
@@ -27,7 +27,7 @@ fn eleven_machines_become_ready_although_the_leader_is_killed_and_the_rehearsal_
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_leader_that_stands_still_costs_a_pause_and_nothing_else() -> Result<()> {
+fn demo_survives_frozen_leader() -> Result<()> {
     let output = rehearse(&["--fault", "leader-frozen"])?;
     assert_ready(&output, 11);
     assert!(output.stderr.contains("Froze server ") && output.stdout.contains("Nothing was lost"), "{output:?}");
@@ -35,7 +35,7 @@ fn a_leader_that_stands_still_costs_a_pause_and_nothing_else() -> Result<()> {
 }
 
 #[test]
-fn an_upgrade_is_rehearsed_with_a_job_that_fails_a_pod_that_stays_and_machines_that_restart() -> Result<()> {
+fn demo_upgrade_survives_failed_job_blocked_eviction_and_restarts() -> Result<()> {
     let small = ["--servers", "1", "--control-planes", "1", "--nodes", "3"];
     let output = rehearse(&[&small[..], &["--upgrade", "--fault", "machines-restart"]].concat())?;
     assert!(output.code == 0 && output.stdout.contains("3 of 3 run v1.37.0"), "{output:?}");
@@ -46,7 +46,7 @@ fn an_upgrade_is_rehearsed_with_a_job_that_fails_a_pod_that_stays_and_machines_t
 
 #[test]
 #[ignore = "e2e: slow"]
-fn one_machine_becomes_ready_and_two_do() -> Result<()> {
+fn demo_works_with_one_or_two_machines() -> Result<()> {
     assert_ready(&rehearse(&["--servers", "1", "--nodes", "1"])?, 1);
     assert_ready(&rehearse(&["--servers", "1", "--control-planes", "1", "--nodes", "2"])?, 2);
     Ok(())
@@ -54,7 +54,7 @@ fn one_machine_becomes_ready_and_two_do() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_fleet_has_neither_the_cluster_nor_its_machines_after_a_rehearsal_whose_machines_restarted() -> Result<()> {
+fn demo_on_fleet_removes_its_cluster_and_nodes() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let output = fleet.muster(&["demo", "--on-fleet", "--nodes", "5", "--fault", "machines-restart"])?;
     assert_ready(&output, 5);
@@ -64,7 +64,7 @@ fn a_fleet_has_neither_the_cluster_nor_its_machines_after_a_rehearsal_whose_mach
     Ok(())
 }
 
-/// Processes that were told of something in that folder.
+/// Counts the processes whose command line mentions the directory.
 fn processes_of(folder: &Path) -> usize {
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
     let arguments = processes.filter_map(|process| fs::read(process.path().join("cmdline")).ok());
@@ -73,7 +73,7 @@ fn processes_of(folder: &Path) -> usize {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_rehearsal_that_is_ended_by_a_signal_leaves_no_server_behind() -> Result<()> {
+fn sigterm_to_demo_stops_all_its_servers() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut rehearsal = Command::new(&binaries()?.muster)
         .args(["demo", "--keep"])
@@ -96,7 +96,7 @@ fn a_rehearsal_that_is_ended_by_a_signal_leaves_no_server_behind() -> Result<()>
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_as_wrong_usage() -> Result<()> {
+fn invalid_demo_options_are_usage_errors() -> Result<()> {
     assert_eq!(rehearse(&["--nodes", "0"])?.code, 2);
     let output = rehearse(&["--servers", "1", "--fault", "leader-killed"])?;
     assert_eq!(output.code, 2, "{output:?}");
@@ -105,7 +105,7 @@ fn what_makes_no_sense_is_refused_as_wrong_usage() -> Result<()> {
 }
 
 #[test]
-fn a_rehearsal_ends_when_its_timeout_has_passed() -> Result<()> {
+fn demo_exits_on_timeout() -> Result<()> {
     let output = rehearse(&["--servers", "1", "--timeout", "1s"])?;
     assert!(output.code == 7 && output.stderr.contains("timed out after 1s"), "{output:?}");
     Ok(())

@@ -1,4 +1,4 @@
-//! Certificates are renewed with new keys, and a key in two hands locks its node.
+//! Checks that node certificates are renewed with new keys, and that a copied key locks its node.
 
 use anyhow::{Context as _, Result};
 use muster_tests::raw::{Applicant, Attached, Certified};
@@ -29,15 +29,15 @@ fn node(server: &Server, id: &str) -> Result<Value> {
 }
 
 #[tokio::test]
-async fn the_old_key_is_good_until_the_new_one_is_used_and_locks_the_node_after() -> Result<()> {
+async fn old_key_works_until_new_key_is_used_then_locks_node() -> Result<()> {
     let server = server()?;
     let (machine, old) = worker(&server).await?;
     let next = Applicant::new("next")?;
     let answer = old.renew(&server, &next).await??;
     assert_eq!(answer.generation, 2);
-    // The answer may be lost: the same question gets the same answer.
+    // Renewal is idempotent, because the response may be lost.
     assert_eq!(old.renew(&server, &next).await??, answer);
-    // Nobody has used it yet, so the old key is the node.
+    // The new key has not been used yet, so the old key still identifies the node.
     Attached::open(&server, &old, &machine).await?.instruction().await?;
     assert_eq!(node(&server, &old.node_id)?["generation"], "1");
 
@@ -47,7 +47,7 @@ async fn the_old_key_is_good_until_the_new_one_is_used_and_locks_the_node_after(
     let refused = old.renew(&server, &Applicant::new("third")?).await?;
     assert_eq!(refused.err().map(|status| status.code()), Some(Code::Aborted));
 
-    // Whoever still shows the old one holds a copy.
+    // Any further use of the old key indicates a copy.
     let opened = match Attached::open(&server, &old, &machine).await {
         Ok(mut stream) => stream.instruction().await.map(|_| ()),
         Err(error) => Err(error),
@@ -60,7 +60,7 @@ async fn the_old_key_is_good_until_the_new_one_is_used_and_locks_the_node_after(
 }
 
 #[tokio::test]
-async fn two_different_keys_from_one_generation_lock_the_node() -> Result<()> {
+async fn two_renewals_with_different_keys_lock_node() -> Result<()> {
     let server = server()?;
     let (machine, old) = worker(&server).await?;
     let mut stream = Attached::open(&server, &old, &machine).await?;
@@ -72,7 +72,7 @@ async fn two_different_keys_from_one_generation_lock_the_node() -> Result<()> {
     let locked = node(&server, &old.node_id)?;
     assert_eq!(locked["phase"], "Locked", "{locked}");
     assert!(locked["message"].as_str().is_some_and(|text| text.contains("two different keys")), "{locked}");
-    // Neither the first answer nor the old key opens anything now.
+    // Both the first renewed certificate and the old one are now denied.
     for identity in [old.renewed(&one.key, &answer), old] {
         let status = Attached::open(&server, &identity, &machine).await.err().context("it was let in")?;
         assert_eq!(status.downcast::<tonic::Status>()?.code(), Code::PermissionDenied);
@@ -81,25 +81,25 @@ async fn two_different_keys_from_one_generation_lock_the_node() -> Result<()> {
 }
 
 #[tokio::test]
-async fn a_request_for_somebody_elses_name_binds_no_key() -> Result<()> {
+async fn renewal_csr_with_foreign_name_is_rejected_and_binds_no_key() -> Result<()> {
     let server = server()?;
     let (_, old) = worker(&server).await?;
     let greedy = Applicant::new("greedy")?;
     let request = greedy.request_with(|params| params.distinguished_name.push(rcgen::DnType::CommonName, "another"))?;
     let refused = old.renew_with(&server, request).await?.err().context("it was signed")?;
     assert_eq!(refused.code(), Code::InvalidArgument, "{refused:?}");
-    // The honest renewal that follows is not taken for a second key.
+    // The next valid renewal is not treated as a second key.
     assert_eq!(old.renew(&server, &Applicant::new("next")?).await??.generation, 2);
     Ok(())
 }
 
-/// Hours by which the clocks are set forward: past two thirds of a certificate's day, before its
-/// end.
+/// Hours to advance the clocks: more than 2/3 of a certificate's 24-hour lifetime, but before
+/// expiry.
 const HOURS_AHEAD: i64 = 18;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_agent_renews_before_the_end_with_a_new_key_and_stays_attached() -> Result<()> {
+fn agent_renews_with_new_key_before_expiry_and_stays_connected() -> Result<()> {
     let clock = Clock::new()?;
     let mut server =
         Server::prepared_with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
@@ -127,7 +127,7 @@ fn an_agent_renews_before_the_end_with_a_new_key_and_stays_attached() -> Result<
     old_key_is_gone(&machine)
 }
 
-/// Once the new key is in use, the old one is off the disk.
+/// Waits until the old key file is deleted and the new one exists.
 fn old_key_is_gone(machine: &Machine) -> Result<()> {
     let file = |number: u32| machine.state_dir().join(format!("identity-{number}.key"));
     eventually("the old key's end", SOON, || {

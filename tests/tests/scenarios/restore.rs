@@ -1,5 +1,5 @@
-//! A fleet that is backed up, lost, and goes on from the backup: what machines know of it stays
-//! right, what admitted somebody does not, and a backup shows nothing to whoever has no key.
+//! Tests backup and restore of a lost fleet. The pin stays valid, earlier credentials do not, and a
+//! backup is unreadable without its key.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,15 +11,14 @@ use muster_tests::secrets::{Inventory, state_of};
 use muster_tests::{ClusterFile, Machine, SOON, Server, WHILE, eventually};
 use serde_json::Value;
 
-/// A fleet with two machines that have joined, a spent token and one that nobody used, and a backup
-/// of it.
+/// A backed-up fleet with 2 joined machines, a spent token and an unused token.
 struct Fleet {
     server: Server,
     machines: Vec<Machine>,
     spent: String,
     live: String,
     status: Value,
-    /// The operator's context as it was.
+    /// A copy of the user's context from before the restore.
     old_context: PathBuf,
 }
 
@@ -76,12 +75,12 @@ impl Fleet {
         self.server.done(args)
     }
 
-    /// A restore with this file and key into the server's own data directory.
+    /// Runs `muster restore` into the server's data directory.
     fn restore(&self, file: &str, key: &str) -> Result<muster_tests::Output> {
         self.server.muster(&["restore", file, "--key-file", key, "--config", &self.path("server.toml")])
     }
 
-    /// The server and all it had are gone, the seal key too.
+    /// Kills the server and deletes its data and seal key.
     fn lose(&mut self) -> Result<()> {
         self.server.kill()?;
         fs::remove_dir_all(self.server.data_dir())?;
@@ -94,7 +93,7 @@ fn write_private(path: &str, bytes: &[u8]) -> Result<()> {
     Ok(fs::set_permissions(path, fs::Permissions::from_mode(0o600))?)
 }
 
-/// What can't be restored is refused in words, and leaves the directory as empty as it was.
+/// Checks that invalid backups and keys are rejected with a reason and create no data directory.
 fn what_is_no_good_is_refused(fleet: &Fleet) -> Result<()> {
     let whole = fs::read(fleet.backup())?;
     let (other_key, bad) = (fleet.path("other.key"), fleet.path("bad.muster"));
@@ -124,8 +123,8 @@ async fn tokens_are_as_they_should_be(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-/// Each machine comes by itself, is shown as one that the backup has, and goes on once it was
-/// approved.
+/// Checks that each machine reconnects, is matched to its node in the backup, and resumes after
+/// approval without rejoining.
 fn machines_come_back(fleet: &Fleet) -> Result<()> {
     let before: Vec<Vec<String>> = fleet.machines.iter().map(Machine::rehearsed).collect();
     let waiting = |node: &Value| node["next"].as_str().is_some_and(|next| next.contains("--replace"));
@@ -149,7 +148,7 @@ fn machines_come_back(fleet: &Fleet) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_fleet_goes_on_from_its_backup() -> Result<()> {
+async fn lost_fleet_is_restored_from_backup() -> Result<()> {
     let mut fleet = tokio::task::spawn_blocking(Fleet::backed_up).await??;
     fleet.lose()?;
     what_is_no_good_is_refused(&fleet)?;
@@ -167,7 +166,8 @@ async fn a_lost_fleet_goes_on_from_its_backup() -> Result<()> {
     assert!(cluster["caPins"][0].as_str().is_some_and(|pin| pin.starts_with("sha256:")), "{cluster}");
     let old = fleet.old_context.join("config.toml").display().to_string();
     let refused = fleet.server.muster(&["--config", &old, "status"])?;
-    // 8 where the refusal is read, 5 where the server has closed the connection before it was.
+    // Exit code 8 if the client reads the rejection, or 5 if the server closes the connection
+    // first.
     let (code, words) = (refused.code, refused.stdout + &refused.stderr);
     assert!([5, 8].contains(&code), "the old operator's certificate: {code} {words}");
     let events = fleet.server.events()?;
@@ -175,7 +175,7 @@ async fn a_lost_fleet_goes_on_from_its_backup() -> Result<()> {
     tokens_are_as_they_should_be(&fleet).await?;
     machines_come_back(&fleet)?;
 
-    // A new machine enrols as ever, and a restart finds all of it again.
+    // A new machine can enrol, and the state survives a restart.
     let made = fleet.server.json(&["token", "create", "--pool", "queue"])?;
     let token = made["token"].as_str().context("no token")?;
     Applicant::new("newcomer")?.admitted(&fleet.server, token).await?;
@@ -188,7 +188,7 @@ async fn a_lost_fleet_goes_on_from_its_backup() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn nothing_can_be_read_in_a_backup_nor_in_what_is_restored_from_it() -> Result<()> {
+async fn backup_and_restored_data_contain_no_plaintext_secrets() -> Result<()> {
     let mut fleet = tokio::task::spawn_blocking(Fleet::backed_up).await??;
     fleet.machines.clear();
     fleet.server.stop()?;
@@ -229,9 +229,9 @@ impl Fleet {
     }
 }
 
-/// A backup is a moment, whole, while the fleet changes.
+/// A backup is a consistent point-in-time copy, even during concurrent writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_under_load_holds_every_token_that_was_acknowledged_before_it() -> Result<()> {
+async fn backup_under_load_contains_all_previously_acknowledged_tokens() -> Result<()> {
     let made = tokio::task::spawn_blocking(|| -> Result<()> {
         let server = Server::founded()?;
         ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;

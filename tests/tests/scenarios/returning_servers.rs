@@ -1,26 +1,25 @@
-//! Servers that restart, are replaced, move and are copied: what happens to every fleet in its
-//! first years.
+//! Tests servers that are restarted, replaced, moved or cloned.
 
 use std::fs;
 
 use anyhow::Result;
 use muster_tests::{ClusterFile, Fleet, SOON, Server, ServerSettings, eventually};
 
-/// A change, which takes a leader that a majority follows.
+/// Performs a write, which requires a leader with a quorum.
 fn is_changed(fleet: &Fleet) -> Result<()> {
     fleet.done(&["server", "token", "create"]).map(drop)
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_only_voter_leads_again_whether_or_not_its_learner_is_there() -> Result<()> {
+fn sole_voter_leads_after_restart_with_or_without_learner() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_approved(&ServerSettings::default())?;
     fleet.servers[0].kill_and_restart()?;
     is_changed(&fleet)?;
     fleet.wait_server("one that never started", |server| server["id"] == "2" && server["state"] == "Approved")?;
 
-    // It comes after all, and gets the log.
+    // The learner starts late and receives the log.
     fleet.start_learner(second)?;
     fleet.servers[second].kill()?;
     fleet.servers[0].kill_and_restart()?;
@@ -33,7 +32,7 @@ fn the_only_voter_leads_again_whether_or_not_its_learner_is_there() -> Result<()
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_host_whose_server_died_becomes_another_server_and_never_the_same_one() -> Result<()> {
+fn host_with_lost_data_rejoins_under_new_server_id() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_learner(&ServerSettings::default())?;
     fleet.servers[second].kill()?;
@@ -53,8 +52,7 @@ fn a_host_whose_server_died_becomes_another_server_and_never_the_same_one() -> R
     Ok(())
 }
 
-/// Waits until the fleet lists a server at the address that it has now, as one that follows or
-/// leads.
+/// Waits until the fleet lists the server at its current address as a follower or leader.
 fn is_found(fleet: &Fleet, number: usize) -> Result<()> {
     let (id, address) = (fleet.id(number).to_string(), format!("{}:9446", fleet.servers[number].address()));
     fleet.wait_server("a server that moved", |server| {
@@ -66,7 +64,7 @@ fn is_found(fleet: &Fleet, number: usize) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn servers_that_move_are_found_the_one_that_led_and_all_at_once() -> Result<()> {
+fn fleet_recovers_when_leader_or_all_servers_change_address() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let leader = fleet.leader()?;
     fleet.servers[leader].stop()?;
@@ -90,7 +88,7 @@ fn servers_that_move_are_found_the_one_that_led_and_all_at_once() -> Result<()> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_copy_of_a_running_server_is_refused_however_often_it_comes_and_the_server_stays() -> Result<()> {
+fn clone_of_running_server_is_always_rejected() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_learner(&ServerSettings::default())?;
     for number in [0, second] {
@@ -120,7 +118,7 @@ fn a_copy_of_a_running_server_is_refused_however_often_it_comes_and_the_server_s
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one() -> Result<()> {
+fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let mut newcomer = Server::founded()?;
     let (endpoint, token) = (fleet.endpoint()?, fleet.server_token()?);
@@ -138,7 +136,7 @@ fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one()
     assert!(used.contains("founded itself") && used.contains("clusters: 1") && used.contains("rm -r"), "{used}");
     assert!(!used.contains("muster serve") && !used.contains("server remove"), "{used}");
 
-    // As it was before it had a cluster.
+    // Continue with the copy made before the cluster was created.
     let mut newcomer = running;
     let unused = refusal(&mut newcomer, &[])?;
     assert!(unused.contains("--give-up-fleet"), "{unused}");
@@ -152,7 +150,7 @@ fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one()
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_learner() -> Result<()> {
+fn rollback_of_sole_voter_is_detected_through_its_learner() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
     let (data, snapshot) = (fleet.servers[0].data_dir(), fleet.servers[0].home().join("snapshot"));
@@ -169,7 +167,7 @@ fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_learner() -> 
     let log = fleet.servers[0].log();
     assert!(log.contains("has lost what it acknowledged") && log.contains("keep its data"), "{log}");
 
-    // The way on with the old data.
+    // To continue with the old data, stop the learner and remove it.
     fleet.servers[0].forget_process();
     fleet.servers[learner].kill()?;
     fleet.servers[0].start()?;

@@ -1,5 +1,5 @@
-//! Keys and certificates take the place of others while a fleet of three goes on: no command fails,
-//! no machine is let down, and what was replaced opens nothing any more.
+//! Tests key and certificate rotation on a running 3-server fleet. No command may fail, no machine
+//! may be disrupted, and replaced credentials must stop working.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,7 @@ use muster_tests::secrets::state_of;
 use muster_tests::{ClusterFile, Fleet, Machine, SOON, Server, ServerSettings, WHILE, eventually};
 use serde_json::Value;
 
-/// A fleet of three with a cluster that has a control plane, so that there are secrets, and a use
-/// for them.
+/// Starts a 3-server fleet with a cluster and a control plane, so that it has secrets in use.
 fn founded() -> Result<(Fleet, Machine)> {
     let fleet = Fleet::of(3)?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
@@ -24,7 +23,7 @@ fn founded() -> Result<(Fleet, Machine)> {
     Ok((fleet, machine))
 }
 
-/// Makes tokens through the fleet while `work` goes on; every one of them must be made.
+/// Creates tokens continuously while `work` runs. Fails if any creation fails.
 fn under_load<T>(fleet: &Fleet, work: impl FnOnce() -> Result<T>) -> Result<T> {
     let (over, made) = (AtomicBool::new(false), AtomicU64::new(0));
     let (done, loaded) = thread::scope(|scope| {
@@ -52,7 +51,7 @@ fn data_keys(seal: &Value) -> Vec<(u64, u64)> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_new_data_key_takes_over_all_secrets_and_the_old_one_is_forgotten() -> Result<()> {
+fn data_key_rotation_reseals_all_secrets_and_drops_old_key() -> Result<()> {
     let (mut fleet, _machine) = founded()?;
     let before = data_keys(&fleet.json(&["seal", "status"])?);
     ensure!(before.len() == 1 && before[0].0 == 1 && before[0].1 > 5, "{before:?}");
@@ -68,7 +67,7 @@ fn a_new_data_key_takes_over_all_secrets_and_the_old_one_is_forgotten() -> Resul
         }
         Ok(())
     })?;
-    // Every server can still do what needs secrets, also after a restart.
+    // Operations that need secrets still work after every server has restarted.
     for number in 0..3 {
         fleet.servers[number].stop()?;
         fleet.servers[number].start()?;
@@ -110,7 +109,7 @@ fn said(server: &Server, what: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn each_server_changes_its_seal_key_by_a_restart_and_the_one_before_is_destroyed() -> Result<()> {
+fn seal_key_rotation_by_restart_allows_deleting_old_key() -> Result<()> {
     let (mut fleet, _machine) = founded()?;
     for number in 0..3 {
         let server = &mut fleet.servers[number];
@@ -124,8 +123,8 @@ fn each_server_changes_its_seal_key_by_a_restart_and_the_one_before_is_destroyed
         restart(server)?;
         fleet.done(&["join-command", "--cluster", "prod"])?;
     }
-    // Each of them opens what it holds: the leader goes, and whoever leads next makes another join
-    // line.
+    // Restart the leader and create a join command, to check that the next leader can also unseal
+    // its secrets.
     for _ in 0..2 {
         let leader = fleet.leader()?;
         restart(&mut fleet.servers[leader])?;
@@ -134,10 +133,10 @@ fn each_server_changes_its_seal_key_by_a_restart_and_the_one_before_is_destroyed
     Ok(())
 }
 
-/// What is refused while a seal key is changed, and what a wrong key leaves as it was.
+/// Wrong current and previous seal keys leave the server sealed and its identity file unchanged.
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_seal_key_that_opens_nothing_changes_nothing() -> Result<()> {
+async fn wrong_seal_key_leaves_identity_file_unchanged() -> Result<()> {
     let (mut server, old, new) = tokio::task::spawn_blocking(|| -> Result<_> {
         let mut server = Server::founded()?;
         let (old, new) = (server.seal_key(), new_key(&server)?);
@@ -170,7 +169,7 @@ async fn a_seal_key_that_opens_nothing_changes_nothing() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_operators_certificate_is_renewed_for_the_same_key_and_commands_go_on() -> Result<()> {
+fn user_certificate_renewal_keeps_key_and_access() -> Result<()> {
     let (fleet, _machine) = founded()?;
     let operator = fleet.servers[0].home().join("operator");
     let read = |end: &str| -> Result<Vec<(PathBuf, Vec<u8>)>> {
@@ -189,14 +188,14 @@ fn an_operators_certificate_is_renewed_for_the_same_key_and_commands_go_on() -> 
     Ok(())
 }
 
-/// As after a voter was removed that somebody had broken into.
+/// Simulates the response to a compromised voter.
 #[test]
 #[ignore = "e2e: slow"]
-fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_ones_issued_ends() -> Result<()> {
+fn ca_rotation_keeps_machines_attached_and_invalidates_old_certificates() -> Result<()> {
     let (mut fleet, machine) = founded()?;
     let learner = fleet.add_learner(&ServerSettings::default())?;
     let old = fleet.endpoint()?;
-    // Whoever has the old keys can pass for a voter, and keeps that connection open.
+    // An attacker with the old keys can impersonate a voter and keep that connection open.
     let runtime = tokio::runtime::Runtime::new()?;
     let thief = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
     let ask = || runtime.block_on(raw::call(thief.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
@@ -211,7 +210,7 @@ fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_one
     })?;
     let new = fleet.endpoint()?;
     ensure!(old.pin != new.pin, "{}", old.pin);
-    // Both pins count now, and a server that was off comes back.
+    // Both pins are valid during the rotation, and a restarted server can rejoin.
     for (name, endpoint) in [("old", &old), ("new", &new)] {
         let mut another = fleet.machine(name)?;
         another.run(endpoint, None, &[])?;
@@ -236,9 +235,9 @@ fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_one
     let joined = nodes["items"].as_array().into_iter().flatten().find(|node| node["name"] == "cp-1");
     ensure!(joined.is_some_and(|node| node["phase"] == "Ready"), "{nodes}");
     ensure!(machine.log().matches("enrolled").count() == 1, "{}", machine.log());
-    // The host's own operator has followed, too.
+    // The host's local user has also moved to the new CAs.
     fleet.servers[0].done(&["status"])?;
-    // A new server reads a log that begins with the old authorities.
+    // A new server can replay a log that starts with the old CAs.
     fleet.add_learner(&ServerSettings::default())?;
     Ok(())
 }

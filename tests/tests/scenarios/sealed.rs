@@ -1,5 +1,5 @@
-//! Without its own seal key a server serves nobody and changes nothing; and a data directory has
-//! one server.
+//! Checks that a server without its seal key serves no requests and changes nothing, and that only
+//! one server can use a data directory.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -13,7 +13,7 @@ use muster_tests::secrets::state_of;
 use muster_tests::{ClusterFile, SOON, Server, eventually};
 use serde_json::Value;
 
-/// A stopped server whose fleet has a cluster with all its secrets.
+/// Returns a stopped server whose fleet has a cluster with secrets.
 fn stopped() -> Result<Server> {
     let mut server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
@@ -27,9 +27,10 @@ fn write_key(path: &Path, text: &str) -> Result<()> {
     Ok(file.write_all(text.as_bytes())?)
 }
 
-/// What a missing or wrong key must not change: all but the clock, and what follows from a start.
-/// Each is recorded, with an event, counts for the weight of the state, and may have filled a
-/// window of the log, which is compared then.
+/// Returns the parts of the state that a missing or wrong key must not change.
+///
+/// Omits the time and the fields that every start changes: a start is recorded with an event, adds
+/// to the state size, and may trigger a consistency check.
 fn secrets_of(state: State) -> Result<Value> {
     let mut state = serde_json::to_value(state)?;
     let fields = state.as_object_mut().context("a state is an object")?;
@@ -39,7 +40,7 @@ fn secrets_of(state: State) -> Result<Value> {
     Ok(state)
 }
 
-/// Waits until the server says that it is sealed, and checks that it serves nobody.
+/// Waits until the server reports that it is sealed, and checks that no listener serves requests.
 async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
     let body = eventually("a sealed server", SOON, || match server.http("/readyz") {
         Ok((503, body)) if body.contains("[-]seal failed") && !body.contains("looking for") => Ok(body),
@@ -50,7 +51,7 @@ async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
     assert!(server.http("/metrics")?.1.contains("muster_sealed 1"));
     for listener in Listener::ALL {
         let identity = (listener == Listener::Operators).then(|| operator(server)).transpose()?;
-        // The port may take a connection; nobody behind it says a word.
+        // The port may accept a TCP connection, but the server must not respond.
         let attempt =
             tokio::time::timeout(std::time::Duration::from_secs(2), connect(server, listener, identity)).await;
         let served = matches!(attempt, Ok(Ok(_)));
@@ -65,7 +66,7 @@ async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_server_with_another_key_is_sealed_changes_nothing_and_serves_again_with_its_own() -> Result<()> {
+async fn wrong_seal_key_keeps_server_sealed_and_state_unchanged() -> Result<()> {
     let mut server = stopped()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     write_key(&server.seal_key(), &format!("{}\n", "5a".repeat(32)))?;
@@ -85,7 +86,7 @@ async fn a_server_with_another_key_is_sealed_changes_nothing_and_serves_again_wi
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_founded_server_without_its_key_makes_no_new_one_and_unseals_when_it_comes_back() -> Result<()> {
+async fn missing_seal_key_is_not_regenerated_and_unseals_when_restored() -> Result<()> {
     let mut server = stopped()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
     fs::remove_file(server.seal_key())?;
@@ -94,7 +95,7 @@ async fn a_founded_server_without_its_key_makes_no_new_one_and_unseals_when_it_c
     sealed(&mut server, &[&path.to_string_lossy()]).await?;
     assert!(!server.seal_key().exists(), "a founded fleet was given a new key");
 
-    // An operator puts it back; no restart is needed.
+    // Restoring the key file needs no restart.
     write_key(&server.seal_key(), &own)?;
     server.wait_ready()?;
     assert_eq!(server.json(&["cluster", "list"])?["items"][0]["spec"]["name"], "prod");
@@ -105,7 +106,7 @@ async fn a_founded_server_without_its_key_makes_no_new_one_and_unseals_when_it_c
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_key_that_others_can_read_is_refused() -> Result<()> {
+async fn world_readable_seal_key_is_rejected() -> Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
     let mut server = stopped()?;
     fs::set_permissions(server.seal_key(), fs::Permissions::from_mode(0o644))?;
@@ -115,7 +116,7 @@ async fn a_key_that_others_can_read_is_refused() -> Result<()> {
 }
 
 #[test]
-fn a_second_server_on_a_live_data_directory_ends_and_names_it() -> Result<()> {
+fn second_server_on_same_data_directory_exits_with_error() -> Result<()> {
     let mut server = Server::founded()?;
     let mut rival = server.rival()?;
     rival.start()?;
@@ -123,7 +124,7 @@ fn a_second_server_on_a_live_data_directory_ends_and_names_it() -> Result<()> {
     let (log, directory) = (rival.log(), server.data_dir());
     let last = log.lines().last().context("it said nothing")?;
     assert!(last.contains(&*directory.to_string_lossy()), "the directory is not named: {last}");
-    // The first one did not even notice.
+    // The first server is unaffected.
     assert_eq!(server.ended()?, None);
     server.wait_ready()?;
     let address = SocketAddr::from((server.address(), 9443));
@@ -132,7 +133,7 @@ fn a_second_server_on_a_live_data_directory_ends_and_names_it() -> Result<()> {
 }
 
 #[test]
-fn the_packaged_settings_are_refused_outside_the_service_before_any_file_is_created() -> Result<()> {
+fn packaged_settings_are_rejected_outside_systemd_service() -> Result<()> {
     let host = Server::prepared("info")?;
     let (settings, data_dir) = (host.home().join("packaged.toml"), host.home().join("packaged-data"));
     fs::write(&settings, format!("[server]\ndata_dir = {data_dir:?}\n[seal]\nkind = \"credential\"\n"))?;

@@ -1,5 +1,5 @@
-//! No secret of a fleet is anywhere but where it belongs: not on a server's disk, not in a log, an
-//! event, a metric, an argument list, nor on a machine that has no use for it.
+//! Checks that no fleet secret leaks to a server's disk, logs, events, metrics, process arguments
+//! or machines that do not need it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,26 +14,26 @@ use muster_tests::{
     ClusterFile, Enrolment, HttpsClient, Machine, Reply, SOON, Sampler, Server, WebAuthority, eventually,
 };
 
-/// Everything that all parts have to say.
+/// The most verbose log level.
 const TALKATIVE: &str = "trace";
 
-/// A fleet that became Ready while everything that could leak was collected.
+/// A fleet that became Ready, with all output that could leak a secret.
 struct Collected {
     server: Server,
     lines: Vec<Enrolment>,
     machines: Vec<Machine>,
     collection: PathBuf,
-    /// Replies of the dashboard that show a token on purpose.
+    /// Directory of the dashboard responses that intentionally show a token.
     shown_once: PathBuf,
-    /// See [`look_at_the_pages`].
+    /// The enrolment token, sign-in code and session cookie from [`look_at_the_pages`].
     of_pages: [String; 3],
 }
 
-/// The dashboard as an administrator sees it on a telephone, and where its replies go.
+/// An administrator's dashboard session and the directory where its responses are saved.
 struct Dashboard<'a> {
     telephone: HttpsClient,
     collection: &'a Path,
-    /// What forms send to.
+    /// The action paths of all forms seen so far.
     forms: BTreeSet<String>,
 }
 
@@ -43,7 +43,7 @@ impl Dashboard<'_> {
         Ok(fs::write(folder.join(format!("page{name}")), format!("{}\r\n\r\n{}", reply.head, reply.body))?)
     }
 
-    /// Fetches every page that a link leads to; gives their paths.
+    /// Crawls and saves every linked page. Returns the visited paths.
     fn fetch_all(&mut self) -> Result<BTreeSet<String>> {
         let (mut next, mut seen) = (vec!["/".to_owned(), "/no-such-page".to_owned()], BTreeSet::new());
         while let Some(path) = next.pop() {
@@ -62,8 +62,8 @@ impl Dashboard<'_> {
         Ok(seen)
     }
 
-    /// Presses every kind of button, for a machine that waits. What shows a token on purpose goes
-    /// to `shown_once`; gives the enrolment token.
+    /// Submits every form, acting on the pending machine `id`. Saves responses that intentionally
+    /// show a token to `shown_once`. Returns the created enrolment token.
     fn press_all(&mut self, id: &str, shown_once: &Path) -> Result<String> {
         let page = self.telephone.get(&format!("/machine/{id}"))?.body;
         let packed = page.split_once(r#"name="machine" value=""#).and_then(|(_, rest)| rest.split('"').next());
@@ -80,7 +80,8 @@ impl Dashboard<'_> {
             Self::keep(shown_once, name, reply)?;
         }
         Self::keep(self.collection, "/approved", &self.telephone.submit("/approve", &approval)?)?;
-        // What would take away what is looked for is asked of nobody.
+        // Destructive actions target a nonexistent ID, so that they delete no secret that the scan
+        // looks for.
         for (action, of) in
             [("lock", id), ("unlock", id), ("retry", id), ("deny", id), ("remove", "x"), ("revoke", "x")]
         {
@@ -95,8 +96,8 @@ impl Dashboard<'_> {
     }
 }
 
-/// Looks at all of the dashboard. Gives the enrolment token that it made, and what opened it: a
-/// code and a cookie.
+/// Exercises the whole dashboard. Returns the enrolment token that it created, the sign-in code and
+/// the session cookie.
 fn look_at_the_pages(
     server: &Server,
     authority: &WebAuthority,
@@ -173,7 +174,7 @@ fn collect() -> Result<Collected> {
     for machine in &mut machines {
         machine.kill()?;
     }
-    // A snapshot is written, and the log of an unclean end lies there as well.
+    // Leave both a Raft snapshot and the log of an unclean shutdown on disk.
     server.stop()?;
     server.start()?;
     server.wait_ready()?;
@@ -188,7 +189,8 @@ impl Collected {
         self.lines[at].line.split_whitespace().nth(1).context("no token in the line")
     }
 
-    /// The server's secrets, the tokens, and the machines' and the operator's own keys.
+    /// Returns all secrets: the server's, the tokens, and the machines' and the user's private
+    /// keys.
     async fn inventory(&self) -> Result<Inventory> {
         let mut inventory = Inventory::of_server(&self.server.data_dir(), &self.server.seal_key(), 1).await?;
         for at in 0..self.lines.len() {
@@ -209,14 +211,14 @@ impl Collected {
         Ok(inventory)
     }
 
-    /// Where no secret may be.
+    /// Returns the paths that must not contain any secret.
     fn places(&self) -> Result<Vec<PathBuf>> {
         let mut places = vec![self.server.data_dir(), self.server.log_file(), self.collection.clone()];
         for machine in &self.machines {
             places.push(machine.log_file());
             for entry in fs::read_dir(machine.state_dir())? {
                 let path = entry?.path();
-                // Its own keys belong there, and nowhere else.
+                // A machine's own key files are the only place where its keys belong.
                 if path.extension().is_none_or(|extension| extension != "key") {
                     places.push(path);
                 }
@@ -227,7 +229,7 @@ impl Collected {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_fleet_was_formed_no_secret_is_where_it_does_not_belong() -> Result<()> {
+async fn formed_fleet_leaks_no_secrets() -> Result<()> {
     let collected = tokio::task::spawn_blocking(collect).await??;
     let inventory = collected.inventory().await?;
     let names: Vec<&str> = inventory.names().collect();
@@ -248,7 +250,7 @@ async fn after_a_fleet_was_formed_no_secret_is_where_it_does_not_belong() -> Res
     ] {
         assert!(names.iter().any(|name| name.starts_with(kind)), "no {kind} among {names:?}");
     }
-    // A token per joining machine, and the one made with the cluster.
+    // One token per joining machine, plus the one created with the cluster.
     assert!(names.iter().filter(|name| name.starts_with("bootstrap token")).count() >= 3, "{names:?}");
     let places = collected.places()?;
     let paths: Vec<&Path> = places.iter().map(PathBuf::as_path).collect();
@@ -262,7 +264,8 @@ async fn after_a_fleet_was_formed_no_secret_is_where_it_does_not_belong() -> Res
     planted_ones_are_found(&collected, &inventory)
 }
 
-/// The same scan of the same places finds each secret that is put there, and so does the program.
+/// Checks that the scan detects every planted secret, and that the `secret_scan` binary detects one
+/// too.
 fn planted_ones_are_found(collected: &Collected, inventory: &Inventory) -> Result<()> {
     let planted = collected.collection.join("planted");
     let names: Vec<String> = inventory.names().map(str::to_owned).collect();
@@ -281,8 +284,8 @@ fn planted_ones_are_found(collected: &Collected, inventory: &Inventory) -> Resul
     };
     let (code, words) = scan(&[&collected.collection])?;
     assert_eq!(code, Some(0), "{words}");
-    // The seal key lies beside the data directory, where it belongs; told to look there, the
-    // program finds it.
+    // The seal key is stored next to the data directory. The binary must find it when given that
+    // path.
     let (code, words) = scan(&[&collected.collection, &collected.server.seal_key()])?;
     assert_eq!(code, Some(1), "{words}");
     assert!(words.contains("seal key"), "{words}");
@@ -297,7 +300,7 @@ fn size_of(path: &Path) -> u64 {
 }
 
 #[tokio::test]
-async fn a_scan_that_knows_no_secret_does_not_pass() -> Result<()> {
+async fn secret_scan_fails_when_it_has_no_secrets_to_look_for() -> Result<()> {
     let home = tempfile::tempdir()?;
     let data = home.path().join("data");
     let consensus = muster_consensus::open(Options::new(&data, 1), Arc::new(NoPeers)).await?;

@@ -1,5 +1,5 @@
-//! An enrolment token works exactly once, however many come with it at the same time and whatever
-//! dies meanwhile.
+//! Checks that a single-use enrolment token admits exactly one machine, despite concurrent use and
+//! server crashes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,12 +10,12 @@ use muster_tests::{ClusterFile, Fleet, SOON, Server, eventually_async};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// Machines that come with the same token.
+/// Number of machines that enrol with the same token.
 const REDEEMERS: usize = 64;
 
-/// Whoever machines come to.
+/// A server or fleet that machines enrol with.
 trait Enrolling: Send + Sync + 'static {
-    /// The server that a machine comes to.
+    /// Returns the server that the machine with this index connects to.
     fn of(&self, machine: usize) -> &Server;
 }
 
@@ -25,7 +25,7 @@ impl Enrolling for Server {
     }
 }
 
-/// A fleet, without the servers that are dead.
+/// A fleet that routes machines around its dead server.
 struct Living {
     fleet: Fleet,
     dead: Option<usize>,
@@ -51,7 +51,7 @@ fn applicants() -> Result<Vec<Arc<Applicant>>> {
     (0..REDEEMERS).map(|number| Ok(Arc::new(Applicant::new(&format!("machine-{number}"))?))).collect()
 }
 
-/// Lets all come at once; gives the answers, or what broke, in their order.
+/// Enrols all machines concurrently and returns the results in the order of `machines`.
 async fn all_at_once(
     server: &Arc<impl Enrolling>,
     machines: &[Arc<Applicant>],
@@ -61,8 +61,8 @@ async fn all_at_once(
     half_when_told(server, machines, token, at_once).await
 }
 
-/// The same, but every other machine hears its challenge and then waits with its proof until it is
-/// told.
+/// Enrols like `all_at_once`, but every other machine receives its challenge and holds back its
+/// proof until `told` is true.
 async fn half_when_told(
     server: &Arc<impl Enrolling>,
     machines: &[Arc<Applicant>],
@@ -89,12 +89,13 @@ async fn half_when_told(
     Ok(answers.into_iter().map(|(_, answer)| answer).collect())
 }
 
-/// Returns the numbers of the machines that were let in.
+/// Returns the indices of the admitted machines.
 fn issued(answers: &[Result<EnrolmentOutcome>]) -> BTreeSet<usize> {
     (0..answers.len()).filter(|at| matches!(answers[*at], Ok(EnrolmentOutcome::Issued(_)))).collect()
 }
 
-/// The winner is the same as before, and nobody else got in.
+/// Checks that exactly one machine was admitted and that it matches any winner in `early`. Returns
+/// its index.
 fn one_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> Result<usize> {
     let late = issued(answers);
     assert_eq!(late.len(), 1, "{late:?}");
@@ -106,7 +107,7 @@ fn one_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> 
     late.first().copied().context("nobody won")
 }
 
-/// One machine is a node, by this token; nobody else is anything.
+/// Checks that the winner is the only node and that the token was used exactly once.
 fn one_node(server: &Server, winner: &Applicant) -> Result<()> {
     let nodes = server.nodes()?;
     assert_eq!(nodes.len(), 1, "{nodes:?}");
@@ -123,7 +124,7 @@ fn one_node(server: &Server, winner: &Applicant) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn of_64_machines_that_come_with_one_token_at_once_exactly_one_gets_in() -> Result<()> {
+async fn concurrent_use_of_single_use_token_admits_one_machine() -> Result<()> {
     let (server, token) = server_and_token()?;
     let (server, machines) = (Arc::new(server), applicants()?);
     let answers = all_at_once(&server, &machines, &token).await?.into_iter().collect::<Result<Vec<_>>>()?;
@@ -137,13 +138,13 @@ async fn of_64_machines_that_come_with_one_token_at_once_exactly_one_gets_in() -
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn a_server_that_is_killed_while_64_redeem_one_token_lets_in_no_second_one() -> Result<()> {
+async fn single_use_token_admits_one_machine_across_server_crash() -> Result<()> {
     let (server, token) = server_and_token()?;
     let (mut server, machines) = (Arc::new(server), applicants()?);
     let (tell, told) = watch::channel(false);
     let first = half_when_told(&server, &machines, &token, told);
-    // Some answers are out by then, and as many machines send their proofs at the very moment of
-    // the kill.
+    // Some machines already have a response. The other half send their proofs at the moment of the
+    // kill.
     let (victim, log) = (Arc::clone(&server), server.log_file());
     let killed = async move {
         let refused = eventually_async("the first refusal", SOON, async || {
@@ -164,14 +165,13 @@ async fn a_server_that_is_killed_while_64_redeem_one_token_lets_in_no_second_one
 
     let restarted = Arc::get_mut(&mut server).context("somebody still uses the server")?;
     restarted.kill_and_restart()?;
-    // Everybody comes again with the same key and the same token: the winner gets the same answer,
-    // nobody else any.
+    // All machines retry with the same key and token. Only the winner is admitted.
     let answers = all_at_once(&server, &machines, &token).await?;
     one_node(&server, &machines[one_winner(&early, &answers)?])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_is_killed_while_64_redeem_one_token_on_three_servers_lets_in_no_second_one() -> Result<()> {
+async fn single_use_token_admits_one_machine_across_leader_failover() -> Result<()> {
     let fleet = Fleet::of(3)?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let made = fleet.json(&["token", "create", "--pool", "worker"])?;
@@ -198,7 +198,7 @@ async fn a_leader_that_is_killed_while_64_redeem_one_token_on_three_servers_lets
     println!("{} got in before the kill or over it, {broken} got no answer", early.len());
     assert!(early.len() <= 1 && broken > 0, "{early:?} got in, {broken} got no answer");
 
-    // The two others let the same machines come again, with the same keys.
+    // The same machines retry with the same keys on the 2 surviving servers.
     Arc::get_mut(&mut living).context("somebody still uses the fleet")?.dead = Some(leader);
     let answers = all_at_once(&living, &machines, &token).await?;
     let winner = one_winner(&early, &answers)?;

@@ -1,4 +1,4 @@
-//! Snapshots of etcd, from rehearsed machines to real servers and back to an operator.
+//! Tests etcd snapshots from simulated machines: storage on real servers and export by a user.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::{Clock, ClusterFile, Fleet, Server, ServerSettings, WHILE, eventually};
 use serde_json::{Value, json};
 
-/// What stands in the database of a rehearsed machine.
+/// Marker text in a simulated machine's etcd database.
 const MADE_UP: &str = "this snapshot is made up";
 const LIST: [&str; 4] = ["cluster", "snapshot", "list", "prod"];
 
@@ -17,7 +17,7 @@ fn cluster_file() -> ClusterFile {
     ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"])
 }
 
-/// Waits until the JSON of a command has that value at that place.
+/// Waits until the command's JSON output has `value` at the JSON pointer `place`.
 fn becomes(server: &Server, command: &[&str], place: &str, value: &Value) -> Result<()> {
     eventually(&format!("{command:?} has {value} at {place}"), WHILE, || {
         let printed = server.muster(&[command, &["-o", "json"]].concat()).map_err(|error| error.to_string())?;
@@ -30,7 +30,8 @@ fn copies(server: &Server) -> Result<Vec<PathBuf>> {
     fs::read_dir(server.data_dir().join("etcd-snapshots"))?.map(|entry| Ok(entry?.path())).collect()
 }
 
-/// Has that server export the newest snapshot into a file of that name, and looks into it with tar.
+/// Exports the newest etcd snapshot from `server` to the file `name` and checks its contents with
+/// tar.
 fn exports(server: &Server, name: &str) -> Result<()> {
     let file = server.home().join(name).display().to_string();
     let url = format!("https://{}:9445", server.address());
@@ -48,7 +49,7 @@ fn exports(server: &Server, name: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -> Result<()> {
+fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = cluster_file().apply(&fleet.servers[0])?;
     let refused = fleet.muster(&["cluster", "snapshot", "take", "prod"])?;
@@ -76,7 +77,7 @@ fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -
     exports(&fleet.servers[0], "first.tar")?;
     ensure!(fleet.done(&["audit", "list"])?.contains("snapshot 1 of etcd and the keys of cluster prod"));
 
-    // A removal also starts a new data key.
+    // Removing a server also rotates the data key.
     let lost = if fleet.leader()? == 2 { 1 } else { 2 };
     fleet.servers[lost].kill()?;
     fleet.done(&["server", "remove", &fleet.id(lost).to_string(), "--yes"])?;
@@ -104,7 +105,7 @@ fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -
     becomes(server, &LIST, "/items/0/servers", &json!(["1"]))?;
     exports(server, "third.tar")?;
 
-    // It ends with 1, because no agent can give the cluster its renewals back.
+    // Exits with 1, because no agent is left to restore automatic approval of certificate renewals.
     server.muster(&["cluster", "delete", "prod", "--force", "--yes"])?;
     eventually(
         "the file goes with its cluster",
@@ -115,7 +116,7 @@ fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -
 
 #[test]
 #[ignore = "e2e: slow"]
-fn snapshots_come_each_hour_are_copied_to_a_learner_and_status_says_when_they_do_not() -> Result<()> {
+fn hourly_etcd_snapshots_reach_learner_and_status_reports_staleness() -> Result<()> {
     let clock = Clock::new()?;
     let settings = ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;
@@ -144,7 +145,7 @@ fn snapshots_come_each_hour_are_copied_to_a_learner_and_status_says_when_they_do
 
 #[test]
 #[ignore = "e2e: needs root and etcd"]
-fn lab_each_documented_restore_gives_a_writable_etcd_with_a_new_id_and_a_higher_revision() -> Result<()> {
+fn lab_documented_etcd_restores_yield_new_id_and_higher_revision() -> Result<()> {
     let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/lab/restore-etcd.sh")).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(())

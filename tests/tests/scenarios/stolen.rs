@@ -1,4 +1,5 @@
-//! An attacker controls a learner or a removed voter, and gains no machine, token, cluster or user.
+//! Checks that an attacker who controls a learner or a removed voter gains no machine, token,
+//! cluster or user.
 
 use std::fs;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -10,7 +11,7 @@ use muster_tests::{
     ClusterFile, EnrolmentEndpoint, Fleet, Machine, Output, SOON, Server, ServerSettings, WHILE, eventually,
 };
 
-/// Its host has an operator of its own, if the fleet gives it one.
+/// Restarts the server so that its host uses its own local user, if the fleet issues one.
 fn operate_itself(server: &mut Server) -> Result<()> {
     server.stop()?;
     server.operate_itself();
@@ -35,7 +36,8 @@ fn with_learner() -> Result<(Fleet, Vec<Machine>, String)> {
     Ok((fleet, vec![first, second], token))
 }
 
-/// All that a process has in memory and may write to, as whoever is root there reads it.
+/// Dumps all writable memory of a process to a file, as root on its host could. Returns the size in
+/// bytes.
 fn dump_memory(process: u32, to: &Path) -> Result<u64> {
     let maps = fs::read_to_string(format!("/proc/{process}/maps"))?;
     let mut memory = fs::File::open(format!("/proc/{process}/mem")).context("the memory of a process of one's own")?;
@@ -45,7 +47,7 @@ fn dump_memory(process: u32, to: &Path) -> Result<u64> {
         let (from, until) = range.split_once('-').context("a range")?;
         let (from, until) = (u64::from_str_radix(from, 16)?, u64::from_str_radix(until, 16)?);
         let mut part = vec![0; usize::try_from(until - from)?];
-        // Some ranges are the kernel's own and can't be read.
+        // Some ranges belong to the kernel and are unreadable.
         if memory.seek(SeekFrom::Start(from)).and_then(|_| memory.read_exact(&mut part)).is_ok() {
             dump.extend(part);
         }
@@ -56,14 +58,13 @@ fn dump_memory(process: u32, to: &Path) -> Result<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_learners_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_commands_nothing() -> Result<()> {
+async fn compromised_learner_yields_no_secrets_or_admin_access() -> Result<()> {
     let (mut fleet, machines, token) = tokio::task::spawn_blocking(with_learner).await??;
     let learner = &fleet.servers[1];
     let bytes = dump_memory(learner.process_id().context("it runs")?, &learner.home().join("memory"))?;
     ensure!(bytes > 1_000_000, "{bytes} bytes of memory");
 
-    // Whoever is root on its host has its certificate and its folder of an operator, if there is
-    // one.
+    // Root on the learner's host has the learner's certificate and any local user credentials.
     let attempts: [&[&str]; 5] = [
         &["token", "create", "--cluster", "prod", "--pool", "worker"],
         &["join-command", "--cluster", "prod"],
@@ -96,7 +97,7 @@ async fn a_learners_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_com
     Ok(())
 }
 
-/// What is done to the disk of a server that does not run.
+/// Runs a `muster storage` subcommand on the server's data directory.
 fn storage(server: &Server, args: &[&str]) -> Result<Output> {
     let settings = server.home().join("server.toml").display().to_string();
     server.muster(&[&["storage"], args, &["--config", &settings]].concat())
@@ -109,7 +110,7 @@ fn attached(server: &Server) -> Result<u64, String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_voter_that_was_removed_and_leads_a_fleet_of_its_own_gets_no_machine_and_commands_nothing() -> Result<()> {
+fn removed_voter_running_alone_gains_no_machines_or_access() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;
     let mut machine = fleet.servers[0].machine("cp-1")?;
@@ -126,7 +127,7 @@ fn a_voter_that_was_removed_and_leads_a_fleet_of_its_own_gets_no_machine_and_com
     })?;
     fleet.servers[2].kill()?;
 
-    // What an operator does after a voter was broken into.
+    // Follow the procedure for a compromised voter.
     fleet.done(&["server", "remove", "3", "--yes", "--reason", "it was broken into"])?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
@@ -138,7 +139,8 @@ fn a_voter_that_was_removed_and_leads_a_fleet_of_its_own_gets_no_machine_and_com
     let now = fleet.endpoint()?;
     ensure!(now.pin != before.pin);
 
-    // Its disk knows nothing of all that, and its seal key opens what was there.
+    // The removed voter's disk predates the removal, and its seal key still unseals the old
+    // secrets.
     ensure!(storage(&fleet.servers[2], &["lead-alone", "--yes"])?.code == 0);
     fleet.servers[2].start()?;
     fleet.servers[2].wait_ready()?;
@@ -149,7 +151,7 @@ fn a_voter_that_was_removed_and_leads_a_fleet_of_its_own_gets_no_machine_and_com
     another.run(&EnrolmentEndpoint { server, pin: now.pin }, None, &[])?;
     another.wait_log(SOON, &["the pin does not match"])?;
 
-    // Nobody else is there: the machine looks for a server wherever it ever was told of one.
+    // Kill the legitimate servers, so that the machine tries every server address it knows.
     let said = machine.log().len();
     for number in [0, 1] {
         fleet.servers[number].kill()?;

@@ -1,11 +1,11 @@
-//! The fleet in a real terminal, as somebody sees it who types.
+//! Tests the terminal dashboard in a real pseudo-terminal.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{ClusterFile, MOMENT, SOON, Server, Terminal, WHILE};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn somebody_watches_a_machine_join_and_gets_the_terminal_back_as_it_was() -> Result<()> {
+fn terminal_dashboard_shows_join_and_restores_terminal_on_exit() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
@@ -22,7 +22,7 @@ fn somebody_watches_a_machine_join_and_gets_the_terminal_back_as_it_was() -> Res
     terminal.press("q")?;
     terminal.is_left_as_it_was(SOON)?;
 
-    // Whatever was open: Ctrl-C ends it.
+    // Ctrl-C exits from any view.
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
     terminal.sees(WHILE, &["Ready"])?;
     terminal.press("?")?;
@@ -32,7 +32,7 @@ fn somebody_watches_a_machine_join_and_gets_the_terminal_back_as_it_was() -> Res
 }
 
 #[test]
-fn without_a_terminal_the_dashboard_says_what_shows_the_same() -> Result<()> {
+fn dashboard_without_terminal_suggests_alternatives() -> Result<()> {
     let refused = Server::prepared("info")?.muster(&["dashboard"])?;
     ensure!(refused.code == 2, "{refused:?}");
     let names = ["muster dashboard --web", "muster status"];

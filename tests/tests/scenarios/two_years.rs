@@ -1,5 +1,5 @@
-//! A cluster of rehearsed machines is left alone for more than two years. Servers and machines are
-//! off for months in between. Nobody types anything but the one command that `status` names.
+//! Runs a cluster of simulated machines unattended for more than 2 years, with servers and machines
+//! powered off for months at a time. The only intervention is one command that `status` suggests.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -12,23 +12,24 @@ use serde_json::Value;
 
 #[test]
 #[ignore = "e2e: slow"]
-fn after_two_years_nothing_has_run_out_that_could_have_been_renewed() -> Result<()> {
+fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     let mut site = Site::new()?;
     site.all_is_well_until([365, 365, 365]).context("on the first day")?;
 
-    // The renewal comes due on day 275, while the servers are off and the machines are not.
+    // Renewal falls due on day 275, while the servers are off and the machines are running.
     site.servers_off()?;
     site.go_to(300)?;
     site.servers_on()?;
     site.all_is_well_until([665, 665, 665]).context("after ten months without servers")?;
 
-    // It comes due again on day 575, while the servers run and one control plane is off.
+    // Renewal falls due again on day 575, while the servers are running and one control plane is
+    // off.
     site.machines[2].kill()?;
     site.go_to(600)?;
     let command = site.command_in_status("muster cluster renew")?;
     ensure!(site.last_days()? == [665, 665, 665], "it was renewed beside a control plane that is down");
-    // After the leap of the clock, agents prove anew who they are. The command does not wait for
-    // one that is between two streams, so it may have to be typed again.
+    // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
+    // reconnecting, so it may need a retry.
     eventually("the command renews both that are on", WHILE, || {
         let typed = site.fleet.done(&command.split(' ').skip(1).collect::<Vec<_>>());
         match typed.and_then(|_| site.last_days()) {
@@ -37,14 +38,14 @@ fn after_two_years_nothing_has_run_out_that_could_have_been_renewed() -> Result<
         }
     })?;
 
-    // That one comes back with certificates that have run out.
+    // The third control plane returns with expired certificates.
     site.servers_off()?;
     site.go_to(730)?;
     site.servers_on()?;
     site.machines_on()?;
     site.all_is_well_until([965, 965, 1095]).context("after a control plane was off for fourteen months")?;
 
-    // All certificates run out while everything is off.
+    // All certificates expire while everything is off.
     site.machines.iter_mut().try_for_each(|machine| machine.kill().map(drop))?;
     site.servers_off()?;
     site.go_to(1130)?;
@@ -53,13 +54,13 @@ fn after_two_years_nothing_has_run_out_that_could_have_been_renewed() -> Result<
     site.all_is_well_until([1495, 1495, 1495]).context("after 400 days without power")
 }
 
-/// Three servers, three control planes and a worker, with one clock.
+/// 3 servers, 3 control planes and a worker that share one clock.
 struct Site {
     fleet: Fleet,
     machines: Vec<Machine>,
     endpoint: EnrolmentEndpoint,
     clock: Clock,
-    /// When day 0 began, in seconds since 1970.
+    /// Start of day 0, in seconds since the Unix epoch.
     start_s: i64,
     today: i64,
 }
@@ -106,27 +107,29 @@ impl Site {
         Ok(self.fleet.json(&["get", "clusters"])?["items"][0].take())
     }
 
-    /// The day of a time in JSON. kubeadm dates some minutes back, so it is the nearest day.
+    /// Converts a JSON timestamp to a day number. Rounds to the nearest day, because kubeadm
+    /// backdates certificates by a few minutes.
     fn day_of(&self, time: &Value) -> Result<i64> {
         let time: Timestamp = serde_json::from_value(time.clone())?;
         Ok((time.seconds - self.start_s + DAY / 2) / DAY)
     }
 
-    /// For each control plane, the day on which its first certificate ends.
+    /// Returns the day of the earliest certificate expiry for each control plane.
     fn last_days(&self) -> Result<Vec<i64>> {
         let cluster = self.cluster()?;
         let planes = cluster["controlPlaneCertificates"].as_array().into_iter().flatten();
         planes.map(|plane| self.day_of(&plane["first"]["notAfter"])).collect()
     }
 
-    /// Certificates end on these days, there is a snapshot of today, and nothing needs a person.
+    /// Waits until certificates expire on `days`, an etcd snapshot from today exists, and `status`
+    /// reports no problem.
     fn all_is_well_until(&self, days: [i64; 3]) -> Result<()> {
         let look = || {
             let found = self.last_days()?;
             ensure!(found == days, "certificates end on the days {found:?}");
             let cluster = self.cluster()?;
             let newest = cluster["snapshots"]["items"].as_array().and_then(|all| all.last());
-            // A cluster's first one is taken after ten minutes.
+            // A cluster's first snapshot is taken after 10 minutes, so there may be none on day 0.
             let taken = newest.map_or(Ok(0), |newest| self.day_of(&newest["taken"]))?;
             ensure!(taken == self.today, "the newest snapshot is of day {taken}");
             self.fleet.done(&["status"]).map(drop)
@@ -134,7 +137,8 @@ impl Site {
         eventually("all is well", WHILE, || look().map_err(|error| format!("{error:#}")))
     }
 
-    /// Waits until `status` asks for a person, and returns the command with this beginning.
+    /// Waits until `status` reports a problem, and returns the suggested command that starts with
+    /// `beginning`.
     fn command_in_status(&self, beginning: &str) -> Result<String> {
         eventually("`status` names a command", WHILE, || {
             let said = self.fleet.muster(&["status"]).map_err(|error| format!("{error:#}"))?;

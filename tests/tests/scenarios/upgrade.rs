@@ -1,10 +1,9 @@
-//! Three servers are upgraded one after the other, while operators and machines are at work: the
-//! earlier program beside the later one, one server back again, and in the end a new version of the
-//! state that only the later program knows.
+//! Tests a rolling upgrade of 3 servers while users and machines are active: mixed versions, a
+//! rollback of one server, and finally a state version that only the new binary supports.
 //!
-//! Both are the program that is built here, and play that renewing an enrolment token came with the
-//! later version. `tests/upgrade.sh` has the servers and machines begin with the programs of an
-//! earlier revision instead.
+//! Both versions are the current build, emulating that enrolment token renewal was added in the new
+//! version. `tests/upgrade.sh` starts the servers and machines with the binaries of an earlier
+//! revision instead.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,10 +17,10 @@ use muster_tests::{
     ClusterFile, Enrolment, FailOverTest, Fleet, Machine, Pace, Program, SOON, ServerSettings, WHILE, eventually,
 };
 
-/// Each change is a new token: those of this scenario renew none.
+/// Every write creates a new token, because the old version cannot renew tokens.
 const PACE: Pace = Pace { operators: 4, each: Duration::from_millis(20), per_token: 1 };
 
-/// A folder with the programs of an earlier revision.
+/// Returns the directory with the binaries of an earlier revision, from `MUSTER_EARLIER`.
 fn earlier_programs() -> Option<PathBuf> {
     std::env::var_os("MUSTER_EARLIER").map(PathBuf::from)
 }
@@ -30,13 +29,13 @@ struct Upgrade {
     test: FailOverTest,
     earlier: Program,
     later: Program,
-    /// To be started, one after the other.
+    /// Enrolments of the machines that have not been started yet.
     enrolments: Vec<Enrolment>,
     machines: Vec<Machine>,
 }
 
 impl Upgrade {
-    /// A fleet of the earlier program, with operators at work and machines that are still to come.
+    /// Starts a fleet of the old version under client load. No machine is started yet.
     fn begin() -> Result<Self> {
         let file = earlier_programs().map(|folder| folder.join("muster"));
         let earlier = Program { file, knows: Some(version::FIRST.0) };
@@ -53,7 +52,7 @@ impl Upgrade {
         Ok(Self { test: FailOverTest::begin(fleet, PACE)?, earlier, later, enrolments, machines: Vec::new() })
     }
 
-    /// Another machine is switched on. Every second one has the earlier agent.
+    /// Starts the next machine. Every other machine runs the old agent, if available.
     fn boot(&mut self) -> Result<()> {
         let enrolment = self.enrolments.pop().context("no machine is left")?;
         let mut machine = self.test.fleet.machine(&enrolment.node)?;
@@ -66,7 +65,7 @@ impl Upgrade {
         Ok(())
     }
 
-    /// Restarts a server with another program, in the middle of everything.
+    /// Restarts a server with another binary while a machine is joining.
     fn exchange(&mut self, number: usize, program: &Program) -> Result<()> {
         self.boot()?;
         let server = &mut self.test.fleet.servers[number];
@@ -78,7 +77,7 @@ impl Upgrade {
         self.test.at_work()
     }
 
-    /// What the fleet says that the upgrade waits for; nothing, if `words` is empty.
+    /// Waits until the fleet's upgrade status contains `words`, or is empty if `words` is empty.
     fn waits_for(&self, words: &str) -> Result<()> {
         eventually(&format!("an upgrade that says {words:?}"), SOON, || {
             let listed = self.test.fleet.json(&["server", "list"]).map_err(|error| format!("{error:#}"))?;
@@ -101,7 +100,7 @@ impl Upgrade {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_fleet_is_upgraded_server_by_server_while_everybody_works() -> Result<()> {
+fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     ensure!(cfg!(debug_assertions), "only debug builds can emulate other versions");
     let mut upgrade = Upgrade::begin()?;
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
@@ -110,12 +109,12 @@ fn a_fleet_is_upgraded_server_by_server_while_everybody_works() -> Result<()> {
     let (code, said) = upgrade.renews_a_token()?;
     ensure!(code != 0 && said.contains("until the upgrade of its servers is finished"), "{code}: {said}");
     upgrade.exchange(1, &later)?;
-    // The new one is bad, it seems.
+    // Roll one server back.
     upgrade.exchange(0, &earlier)?;
     upgrade.waits_for("server 1, 3")?;
     let refused = upgrade.test.fleet.muster(&["server", "finish-upgrade", "--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("server 1, 3 runs an earlier program"), "{refused:?}");
-    // It is not.
+    // Resume the upgrade.
     upgrade.exchange(0, &later)?;
     upgrade.exchange(2, &later)?;
     upgrade.waits_for("muster server finish-upgrade")?;
@@ -142,7 +141,7 @@ fn a_fleet_is_upgraded_server_by_server_while_everybody_works() -> Result<()> {
     Ok(())
 }
 
-/// Operators need not upgrade theirs at once.
+/// Checks that the old CLI works with the upgraded fleet.
 fn an_earlier_command_line_works(fleet: &Fleet) -> Result<()> {
     let Some(folder) = earlier_programs() else { return Ok(()) };
     for words in [&["status"][..], &["get", "nodes", "-o", "wide"], &["server", "list"], &["get", "clusters"]] {
@@ -153,7 +152,8 @@ fn an_earlier_command_line_works(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-/// The upgrade is finished: the earlier program says what to install, and changes nothing.
+/// Checks that the old binary refuses to start after the upgrade is finished, and reports what to
+/// install.
 fn nobody_goes_back(upgrade: &mut Upgrade) -> Result<()> {
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
     let server = &mut upgrade.test.fleet.servers[2];
@@ -170,7 +170,7 @@ fn nobody_goes_back(upgrade: &mut Upgrade) -> Result<()> {
     server.wait_ready()
 }
 
-/// All servers make the same bytes of the same entries.
+/// Checks that all servers produce byte-identical Raft snapshots at the same log index.
 fn same_states(fleet: &Fleet) -> Result<()> {
     let snapshots = || -> Result<BTreeMap<String, Vec<Vec<u8>>>> {
         let mut by_name: BTreeMap<String, Vec<Vec<u8>>> = BTreeMap::new();
@@ -198,7 +198,7 @@ fn files(folder: &Path) -> Result<Vec<(String, Vec<u8>)>> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        // One that is gone by now was followed by others.
+        // A snapshot that has disappeared was superseded by a newer one.
         if let (true, Ok(bytes)) = (name.ends_with(".muster"), fs::read(&path)) {
             found.push((name, bytes));
         }

@@ -1,9 +1,11 @@
-//! A cluster that somebody upgrades by hand, and a control plane that dies, with the real programs.
+//! Tests drift correction after a manual cluster upgrade, and the loss of a control plane, with the
+//! real binaries.
 
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, Server, WHILE, eventually};
 
-/// Waits until what the command prints has that text, whatever its exit code.
+/// Waits until the command's output contains `text`, regardless of its exit code. Returns the
+/// output.
 fn says(server: &Server, command: &[&str], text: &str) -> Result<String> {
     eventually(&format!("{command:?} says {text:?}"), WHILE, || {
         let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
@@ -14,7 +16,7 @@ fn says(server: &Server, command: &[&str], text: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_upgrade_by_hand_is_followed_and_undone_where_it_must_be_and_a_member_without_a_node_is_named() -> Result<()> {
+fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<()> {
     let server = Server::founded()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);
     let file = file.pool("w", "worker", "bound", &["w1"]);

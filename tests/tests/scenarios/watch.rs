@@ -1,4 +1,4 @@
-//! Following a fleet: from one server to the next, and with somebody else's program.
+//! Tests the watch API across a server failover and with a third-party client.
 
 use std::fs;
 
@@ -10,7 +10,8 @@ use muster_tests::repository::root;
 use muster_tests::runbook::{Action, shows, steps};
 use muster_tests::{ClusterFile, Fleet, SOON, Server, Shell, WHILE, eventually, eventually_async};
 
-/// What a server tells of clusters up to the first `Synced`, and the revision of that.
+/// Watches clusters from `revision`. Returns the changes before the first `Synced` message, and
+/// that message's revision.
 async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, String)> {
     let channel = raw::connect(server, Listener::Operators, Some(raw::operator(server)?)).await?;
     let request = WatchRequest { kinds: vec![Kind::Cluster.into()], revision: revision.into(), ..Default::default() };
@@ -25,7 +26,7 @@ async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, Strin
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_watch_goes_on_at_another_server_and_hears_what_went_meanwhile() -> Result<()> {
+fn watch_resumes_on_another_server_and_reports_missed_deletion() -> Result<()> {
     let (mut fleet, runtime) = (Fleet::of(3)?, tokio::runtime::Runtime::new()?);
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
     let (list, revision) = runtime.block_on(clusters(&fleet.servers[0], ""))?;
@@ -58,7 +59,7 @@ fn printed(log: &std::path::Path, lines: &[String]) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: needs grpcurl and jq"]
-fn grpcurl_follows_a_fleet_by_the_lines_of_the_page() -> Result<()> {
+fn documented_grpcurl_watch_commands_work() -> Result<()> {
     let here = tempfile::tempdir()?;
     let shell = Shell::at(here.path());
     let has_tools = shell.types("command -v grpcurl && command -v jq")?.code == 0;
@@ -81,7 +82,7 @@ fn grpcurl_follows_a_fleet_by_the_lines_of_the_page() -> Result<()> {
     }
     let log = here.path().join("log");
     let _following = shell.begins(&script, &log)?;
-    // All but the last line, which tells of a removal.
+    // Wait for all lines except the last, which reports the removal.
     printed(&log, &expected[..expected.len() - 1])?;
     server.done(&["node", "remove", "cp-1", "--force", "--yes"])?;
     printed(&log, &expected)?;

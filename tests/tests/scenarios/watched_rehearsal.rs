@@ -1,4 +1,5 @@
-//! `muster demo` with somebody at its terminal. `tests/tests/scenarios/rehearse.rs` has it without one.
+//! Tests `muster demo` in an interactive terminal. `tests/tests/scenarios/rehearse.rs` tests it
+//! without one.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -8,16 +9,17 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{SOON, Server, Terminal, eventually};
 
-/// Enough for a slow rehearsal on a busy machine.
+/// Timeout that allows for a slowed-down demo on a busy host.
 const WHILE: Duration = Duration::from_secs(180);
 const CTRL_C: &str = "\u{3}";
 const WAITS: &str = "It begins when you have opened the page";
 const BEGINS: &str = "Cluster demo has its CA";
 
-/// A rehearsal in a terminal. Dropping it ends the rehearsal in order, so that its servers end too.
+/// A demo running in a terminal. Dropping it stops the demo gracefully, so that its servers exit
+/// too.
 struct Watched {
     terminal: Terminal,
-    /// Never started: it has a folder, and an operator's command line.
+    /// Never started. It only provides a directory and a CLI.
     host: Server,
 }
 
@@ -28,7 +30,7 @@ impl Watched {
         Ok(Self { terminal: Terminal::of(&host, &args)?, host })
     }
 
-    /// The word that follows `words` in the terminal, once `then` stands there too.
+    /// Waits until the terminal shows `then`, and returns the word that follows `words`.
     fn word_after(&self, words: &str, then: &str) -> Result<String> {
         let text = self.terminal.reads(WHILE, then)?;
         let word = text.split_once(words).and_then(|(_, rest)| rest.split_whitespace().next());
@@ -42,7 +44,8 @@ impl Drop for Watched {
     }
 }
 
-/// One request to the pages on `host`, which is `NAME.localhost:PORT`.
+/// Sends one HTTP request to the dashboard at `host` (`NAME.localhost:PORT`) and returns the raw
+/// response.
 fn ask(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", host.rsplit(':').next().context("a port")?.parse()?))?;
     stream.set_read_timeout(Some(SOON))?;
@@ -59,14 +62,14 @@ fn ask(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_rehearsal_begins_when_its_page_is_opened_shows_the_leaders_death_and_stays_until_ctrl_c() -> Result<()> {
+fn interactive_demo_starts_on_page_open_and_runs_until_ctrl_c() -> Result<()> {
     let mut watched = Watched::start("--nodes 2 --control-planes 1")?;
     let link = watched.word_after("Watch it: http://", WAITS)?;
     let (host, query) = link.split_once("/sign-in?").context("a link to sign in")?;
     let signed_in = ask(host, "POST /sign-in", "", query)?;
     let cookie = signed_in.split("set-cookie: ").nth(1).and_then(|rest| rest.split(';').next());
     let cookie = cookie.with_context(|| signed_in.clone())?;
-    // Well before it would begin by itself.
+    // The demo must start well before its automatic start after 20 seconds.
     watched.terminal.reads(Duration::from_secs(15), "slowed down")?;
     let began = Instant::now();
     let shows = |path: &str, words: &str| {
@@ -91,7 +94,7 @@ fn a_rehearsal_begins_when_its_page_is_opened_shows_the_leaders_death_and_stays_
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_rehearsal_whose_page_nobody_opens_begins_at_enter_or_after_twenty_seconds() -> Result<()> {
+fn interactive_demo_starts_on_enter_or_after_twenty_seconds() -> Result<()> {
     let started = Instant::now();
     let (alone, mut asked) = (Watched::start("--nodes 1 --servers 1")?, Watched::start("--nodes 1 --servers 1")?);
     asked.terminal.reads(WHILE, WAITS)?;

@@ -1,5 +1,5 @@
-//! Counts elections, in simulated time: faults that leave the leader its majority cause none, and
-//! those that are needed still end well.
+//! Counts elections in simulated time. Faults that leave the leader with a quorum must cause none,
+//! and necessary elections must still succeed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,8 @@ use muster_tests::simulation::server::{Asked, Server};
 use muster_tests::simulation::{Plan, commands, run::script};
 use tokio::time::{Instant, sleep};
 
-/// Runs `test` on so many voters and no clients. The leader writes four entries a second.
+/// Runs `test` on a group of `voters` voters without clients. The leader writes 4 entries per
+/// second.
 fn with<T>(voters: u64, test: impl AsyncFnOnce(&Group) -> T) -> T {
     let _alone = cfg!(feature = "planted-bugs").then(super::alone);
     let seed = super::setting("SIMULATION_FIRST", 0);
@@ -22,7 +23,7 @@ fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// How long a disk is slow. Each minute takes a second.
+/// Returns how long a disk stays slow. Each simulated minute takes about 1 second of real time.
 fn long() -> Duration {
     Duration::from_secs(60 * super::setting("SLOW_DISK_MINUTES", 1))
 }
@@ -36,7 +37,7 @@ fn followers(group: &Group) -> Vec<Arc<Server>> {
     group.servers().into_iter().filter(|server| server.id != leader).collect()
 }
 
-/// Waits until the group is whole, and returns its term.
+/// Waits until the group is healthy and returns its term.
 async fn settled_term(group: &Group) -> u64 {
     let since = Instant::now();
     while !group.is_whole() {
@@ -46,14 +47,14 @@ async fn settled_term(group: &Group) -> u64 {
     leader(group).status().unwrap().term
 }
 
-/// How many terms begin from the start of `fault` until the group is whole again.
+/// Returns the number of new terms from the start of `fault` until the group is healthy again.
 async fn elections(group: &Group, fault: impl Future<Output = ()>) -> u64 {
     let before = settled_term(group).await;
     fault.await;
     settled_term(group).await - before
 }
 
-/// Has a command acknowledged through this server, and returns how long that took.
+/// Commits a command through this server and returns the latency.
 async fn write(server: &Server) -> Duration {
     let (since, within) = (Instant::now(), ms(5_000));
     let written =
@@ -68,7 +69,8 @@ async fn slow_disk(server: &Server, most: Duration) {
     server.set_slow(None);
 }
 
-/// Cuts a follower off nine times: both ways and each way alone, for 0.5 to 2.9 s.
+/// Partitions a follower 9 times, for 0.5 s to 2.9 s: in both directions, inbound only and outbound
+/// only.
 async fn cut_off_and_back(group: &Group) {
     for round in 0..9 {
         let id: ServerId = followers(group)[0].id;
@@ -81,17 +83,17 @@ async fn cut_off_and_back(group: &Group) {
 }
 
 #[test]
-fn a_slow_disk_at_the_leader_causes_no_election() {
+fn slow_leader_disk_causes_no_election() {
     assert_eq!(with(3, async |group| elections(group, slow_disk(&leader(group), ms(300))).await), 0);
 }
 
 #[test]
-fn a_slow_disk_at_a_follower_causes_no_election() {
+fn slow_follower_disk_causes_no_election() {
     assert_eq!(with(3, async |group| elections(group, slow_disk(&followers(group)[0], ms(2_000))).await), 0);
 }
 
 #[test]
-fn a_wrong_clock_at_the_leader_causes_no_election() {
+fn leader_clock_jumps_cause_no_election() {
     const YEAR_MS: i64 = 365 * 24 * 3_600_000;
     let steps = async |group: &Group| {
         for by_ms in [600_000, -1_200_000, YEAR_MS, -2 * YEAR_MS] {
@@ -103,14 +105,14 @@ fn a_wrong_clock_at_the_leader_causes_no_election() {
 }
 
 #[test]
-fn a_server_that_is_killed_and_started_again_and_again_causes_no_election() {
+fn crash_looping_follower_causes_no_election() {
     let restarts = async |group: &Group| {
         let server = &followers(group)[0];
         for round in 0..9 {
             server.crash(if round % 2 == 0 { usize::MAX } else { 0 });
             sleep(ms(200 * round)).await;
             server.release();
-            // As on a real network, the leader may need a while to reach it again.
+            // As on a real network, the leader may take a while to reconnect.
             group.network.set(0, Rule::Deaf(server.id));
             group.start(server).await;
             sleep(ms(150 * round)).await;
@@ -122,7 +124,7 @@ fn a_server_that_is_killed_and_started_again_and_again_causes_no_election() {
 }
 
 #[test]
-fn a_server_that_is_cut_off_and_comes_back_causes_no_election_and_without_pre_vote_it_does() {
+fn pre_vote_prevents_elections_when_partitioned_follower_returns() {
     for voters in [3, 5] {
         assert_eq!(with(voters, async |group| elections(group, cut_off_and_back(group)).await), 0);
     }
@@ -134,7 +136,7 @@ fn a_server_that_is_cut_off_and_comes_back_causes_no_election_and_without_pre_vo
 }
 
 #[test]
-fn a_leader_that_is_cut_off_is_replaced_and_causes_no_election_when_it_is_back() {
+fn partitioned_leader_is_replaced_and_returns_without_election() {
     with(3, async |group| {
         for cut in [|id| Rule::Split(vec![id]), Rule::Mute] {
             let (old, others) = (leader(group), followers(group));
@@ -149,7 +151,7 @@ fn a_leader_that_is_cut_off_is_replaced_and_causes_no_election_when_it_is_back()
 }
 
 #[test]
-fn a_voter_without_a_majority_names_no_leader_and_keeps_its_term() {
+fn voter_without_quorum_reports_no_leader_and_keeps_term() {
     with(3, async |group| {
         let (term, alone) = (settled_term(group).await, followers(group).remove(0));
         group.network.set(0, Rule::Split(vec![alone.id]));
@@ -165,7 +167,7 @@ fn a_voter_without_a_majority_names_no_leader_and_keeps_its_term() {
 }
 
 #[test]
-fn an_old_server_with_a_higher_term_and_a_shorter_log_helps_a_new_one_to_lead() {
+fn legacy_voter_with_higher_term_and_shorter_log_allows_election() {
     with(3, async |group| {
         let (first, others) = (leader(group), followers(group));
         let (old, new) = (&others[0], &others[1]);
@@ -179,7 +181,8 @@ fn an_old_server_with_a_higher_term_and_a_shorter_log_helps_a_new_one_to_lead() 
     });
 }
 
-/// The median time from the death of a leader that has just written to the next acknowledgement.
+/// Returns the median time from the crash of a leader that has just written to the next
+/// acknowledged write.
 async fn fail_over(group: &Group) -> Duration {
     let mut pauses = Vec::new();
     for _ in 0..15 {
@@ -197,7 +200,7 @@ async fn fail_over(group: &Group) -> Duration {
 }
 
 #[test]
-fn pre_vote_hardly_delays_a_fail_over() {
+fn pre_vote_barely_delays_failover() {
     let without = with(3, async |group| {
         group.network.set_without_pre_vote(1..=3);
         fail_over(group).await

@@ -1,10 +1,10 @@
-//! Whole groups of servers under seeded faults: nothing acknowledged is lost or done twice, every
-//! answer is one that a single copy could have given, all servers end with the same bytes, and what
-//! was disturbed is soon whole again.
+//! Simulates whole Raft groups under seeded faults. Acknowledged writes must be neither lost nor
+//! applied twice, responses must be linearizable, all servers must end with byte-identical state,
+//! and the group must recover promptly.
 //!
-//! One seed: `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test --workspace --test
-//! simulation`. Thousands: `tests/run long`. A seed that fails is kept in `target/simulation`;
-//! its `.json` in `tests/vectors/simulation` makes a test.
+//! Run one seed with `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test --workspace --test
+//! simulation`, or thousands with `tests/run long`. A failing seed is saved in `target/simulation`.
+//! Copy its `.json` file to `tests/vectors/simulation` to make it a regression test.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -16,14 +16,14 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use muster_tests::simulation::campaign::{self, Record};
 use muster_tests::simulation::{Outcome, Plan, run};
 
-/// Which bug is planted holds for the whole process.
+/// Serializes the tests, because the planted bug is process-wide state.
 static PLANTED: Mutex<()> = Mutex::new(());
 
 fn alone() -> MutexGuard<'static, ()> {
     PLANTED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Seeds of the default tier.
+/// Number of seeds in the default test tier.
 const SEEDS: u64 = 5;
 /// The end-to-end tier continues up to this seed.
 const E2E_SEEDS: u64 = 50;
@@ -46,13 +46,13 @@ fn describe(failed: &[Outcome]) -> String {
 }
 
 #[test]
-fn nothing_is_lost_doubled_or_stale_whatever_goes_wrong() {
+fn nothing_is_lost_duplicated_or_stale_under_seeded_faults() {
     check_seeds(setting("SIMULATION_FIRST", 0), setting("SIMULATION_SEEDS", SEEDS));
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn further_seeds_violate_no_invariant() {
+fn additional_seeds_violate_no_invariant() {
     check_seeds(SEEDS, E2E_SEEDS - SEEDS);
 }
 
@@ -61,13 +61,13 @@ fn check_seeds(first: u64, count: u64) {
     let summary = campaign::run_seeds(first, count, false);
     println!("{summary}");
     assert!(summary.failed.is_empty(), "{summary}\n{}", describe(&summary.failed));
-    // A run in which nothing is answered proves nothing.
+    // A run without responses would pass vacuously.
     assert!(summary.answered as u64 > 100 * count, "{summary}");
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_seed_means_the_same_run_each_time() {
+fn same_seed_produces_identical_run() {
     let _alone = alone();
     let first = setting("SIMULATION_FIRST", 1_000_000);
     for seed in first..first + setting("SIMULATION_TWINS", 4) {
@@ -80,7 +80,7 @@ fn a_seed_means_the_same_run_each_time() {
 }
 
 #[test]
-fn failures_of_the_past_stay_mended() {
+fn recorded_failing_seeds_now_pass() {
     let _alone = alone();
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors/simulation");
     let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
@@ -88,7 +88,8 @@ fn failures_of_the_past_stay_mended() {
     for path in files.filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
         records += 1;
         let record: Record = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
-        // What its clients saw then is still seen to be wrong, if it was they who saw it.
+        // The checker must still reject the recorded history if the original failure was a
+        // linearizability violation.
         let was_seen = record.violations.iter().any(|violation| violation.contains("no single copy"));
         assert_eq!(record.history.judge().is_err(), was_seen, "{}", path.display());
         let outcome = run(&record.plan);
@@ -109,14 +110,14 @@ fn every_planted_bug_is_caught_within_five_hundred_seeds() {
     }
     let _alone = alone();
     let wanted = std::env::var("PLANTED_BUG").ok();
-    // These need a moment that seeds hardly ever meet: tests of muster-consensus show them without
-    // chance.
+    // These bugs need timing that random seeds rarely hit. Deterministic tests in muster-consensus
+    // cover them.
     let is_due = |bug: &Bug| match &wanted {
         Some(wanted) => *wanted == format!("{bug:?}"),
         None => !matches!(bug, Bug::PurgeBeforeSnapshot | Bug::NotOnOwnDisk),
     };
     let mut missed = Vec::new();
-    // What a bug does to openraft's own assertions is no news here.
+    // Silence panics: planted bugs are expected to trip openraft's own assertions.
     std::panic::set_hook(Box::new(|_| {}));
     for bug in Bug::VARIANTS.iter().filter(|bug| is_due(bug)) {
         plant(Some(*bug));

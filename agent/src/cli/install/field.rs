@@ -1,4 +1,5 @@
-//! The systems that people have: the agent is installed so that it starts, or nothing is written.
+//! Regression tests for real distributions: `install` either sets up a working service or writes
+//! nothing.
 
 use super::tests::mk_args;
 use super::*;
@@ -6,8 +7,9 @@ use crate::host::Volume;
 
 const SYSTEMD: &str = "usr/lib/systemd/systemd";
 
-/// Installs into a system of these parts: `PATH`, `PATH=CONTENT`, `PATH->TARGET`, `ro:PATH` and
-/// `noexec:PATH`. Returns what its unit starts, or the refusal.
+/// Installs into a fake system built from `parts`: `PATH`, `PATH=CONTENT`, `PATH->TARGET`,
+/// `ro:PATH` and `noexec:PATH`. Returns the binary path in the unit's `ExecStart=`, or the error
+/// message.
 fn install_on(parts: &[&str], more: &[&str]) -> Result<String, String> {
     let dir = tempfile::tempdir().unwrap();
     let (root, program) = (dir.path().join("root"), dir.path().join("agent"));
@@ -43,13 +45,13 @@ fn install_on(parts: &[&str], more: &[&str]) -> Result<String, String> {
 }
 
 #[test]
-fn install_puts_the_agent_into_opt_bin_where_usr_local_bin_can_not_be_written_and_names_that_path_in_the_unit() {
+fn read_only_usr_falls_back_to_opt_bin() {
     let flatcar = [SYSTEMD, "usr/lib/os-release=ID=flatcar", "ro:usr"];
     assert_eq!(install_on(&flatcar, &[]).unwrap(), "/opt/bin/muster-agent");
 }
 
 #[test]
-fn on_each_system_the_agent_would_start_or_nothing_is_written() {
+fn install_succeeds_or_writes_nothing_on_each_distribution() {
     let (usual, opt) = (Ok("/usr/local/bin/muster-agent"), Ok("/opt/bin/muster-agent"));
     let packaged = "usr/lib/systemd/system/muster-agent.service=ExecStart=muster-agent run";
     let table: [(&str, &[&str], Result<&str, &str>); 16] = [
@@ -83,7 +85,7 @@ fn on_each_system_the_agent_would_start_or_nothing_is_written() {
 }
 
 #[test]
-fn an_image_for_another_processor_is_refused() {
+fn image_for_other_architecture_is_rejected() {
     let (root, program) = (tempfile::tempdir().unwrap(), std::env::current_exe().unwrap());
     let system = System { root: root.path(), program: &program, volume: &crate::host::volume };
     let mut head = [0; 20];

@@ -1,5 +1,5 @@
-//! Whether the agent can be a service of a system, and where its program goes there. Nothing is
-//! written here.
+//! Read-only checks of an installation target: whether it can run the agent as a service, and which
+//! directory can hold the binary.
 
 use std::fs;
 use std::io::Read as _;
@@ -8,11 +8,12 @@ use std::path::{Component, Path, PathBuf};
 use super::UNIT;
 use crate::host::Volume;
 
-/// Where the program goes, if that can be written and run. Image-based systems such as Flatcar have
-/// only the second.
+/// Candidate directories for the binary, in order of preference. On image-based systems such as
+/// Flatcar, only the second is writable.
 const FOLDERS: [&str; 2] = ["/usr/local/bin", "/opt/bin"];
 
-/// Systems on which no service can be added by writing files, by `ID` of os-release(5).
+/// Distributions on which a service cannot be added by writing files, by `ID` in os-release(5),
+/// each with its error message.
 const CLOSED: [(&str, &str); 3] = [
     (
         "nixos",
@@ -22,31 +23,32 @@ const CLOSED: [(&str, &str); 3] = [
     ("bottlerocket", "Bottlerocket has no kubeadm and takes no other services: it joins clusters by its own settings"),
 ];
 
-/// Files of other init systems.
+/// Files that indicate an init system other than systemd.
 const OTHER_INITS: [&str; 5] = ["/sbin/openrc", "/sbin/openrc-run", "/etc/runit", "/etc/inittab", "/sbin/init"];
 
-/// The most symlinks in one path, as in Linux.
+/// The maximum number of symlinks followed in one path, as in Linux.
 const LINKS_MAX: usize = 40;
 
-/// `e_machine` of a program in ELF with 64 bits. A kernel with 64 bits may run a system with 32.
+/// Returns `e_machine` of a 64-bit ELF binary. Returns `None` for a 32-bit one, because a 64-bit
+/// kernel may run a 32-bit userland.
 fn processor(program: &Path) -> Option<[u8; 2]> {
     let mut head = [0; 20];
     fs::File::open(program).ok()?.read_exact(&mut head).ok()?;
     head.starts_with(b"\x7fELF\x02").then_some([head[18], head[19]])
 }
 
-/// A system that runs, or lies in a folder.
+/// An installation target: the running system or a mounted image.
 pub(super) struct System<'a> {
     pub(super) root: &'a Path,
-    /// The agent that is to be installed, as this process sees it.
+    /// The path of the agent binary to install, as seen by this process.
     pub(super) program: &'a Path,
-    /// Tells how the file system of a path is mounted.
+    /// Returns the mount options of the file system that contains a path.
     pub(super) volume: &'a dyn Fn(&Path) -> Volume,
 }
 
 impl System<'_> {
-    /// Where a path of the system lies for this process. Symlinks are followed as that system would
-    /// follow them, also if their target is not there yet: on CoreOS `/usr/local` and `/opt` lead
+    /// Resolves a path of the target system to a path for this process. Symlinks are resolved
+    /// relative to the target's root, even if they dangle: on CoreOS, `/usr/local` and `/opt` point
     /// into `/var`.
     pub(super) fn at(&self, path: &str) -> PathBuf {
         let (mut found, mut rest, mut links) = (PathBuf::new(), PathBuf::from(path), 0);
@@ -73,7 +75,8 @@ impl System<'_> {
         self.at(path).exists()
     }
 
-    /// Says why the agent can't be a service here.
+    /// Checks that the agent can run as a systemd service on this system, and returns the reason if
+    /// not.
     pub(super) fn check(&self) -> Result<(), String> {
         if !self.root.is_dir() {
             return Err(format!("{} is no folder: --root names where the system is mounted", self.root.display()));
@@ -106,19 +109,21 @@ impl System<'_> {
         Ok(())
     }
 
-    /// A folder without any sign of an init system passes: the rest of an image may come later.
+    /// Checks whether the system boots without systemd. Returns `false` for a directory with no
+    /// sign of any init system, because the rest of the image may be added later.
     fn lacks_systemd(&self, has_release: bool) -> bool {
         if self.has("/run/systemd/system") || self.at("/sbin/init").ends_with("systemd") {
             return false;
         }
         let has_program = self.has("/usr/lib/systemd/systemd") || self.has("/lib/systemd/systemd");
-        // Packages bring units also where there is no systemd to run them.
+        // Packages install unit files even on systems without systemd.
         let has_units = ["/etc", "/usr/lib", "/lib"].iter().any(|folder| self.has(&format!("{folder}/systemd/system")));
         let has_other = OTHER_INITS.iter().any(|path| self.has(path));
         !has_program && (has_other || self.root == Path::new("/") || (has_release && !has_units))
     }
 
-    /// The folder for the program: `named`, or the first usual one that can be written and run.
+    /// Returns the directory for the binary: `named`, or else the first default directory that is
+    /// neither read-only nor `noexec`.
     pub(super) fn folder<'a>(&self, named: Option<&'a str>) -> Result<&'a str, String> {
         let mut problems = Vec::new();
         for folder in named.map_or_else(|| FOLDERS.to_vec(), |named| vec![named]) {

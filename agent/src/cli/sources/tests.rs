@@ -10,7 +10,7 @@ fn mk_args(line: &str) -> RunArgs {
     let words = ["muster-agent", "run"].into_iter().chain(line.split_whitespace());
     let Command::Run(mut args) = Cli::try_parse_from(words).unwrap().command else { panic!("not run") };
     if !line.contains("--state-dir") {
-        // This machine may have an agent of its own.
+        // The test host may run a real agent, whose state must not be used.
         args.place.state_dir = "/does/not/exist".into();
     }
     *args
@@ -28,7 +28,7 @@ fn mk_surroundings(environment: &[(&str, &str)], kernel: &str, file: &str) -> Su
 }
 
 #[test]
-fn a_flag_wins_over_the_environment_and_that_over_the_kernel_and_that_over_the_file() {
+fn precedence_is_flag_environment_kernel_file() {
     let kernel = format!("muster.server=kernel muster.ca={PIN_B}");
     let file = format!("server = [\"file\"]\nca_hash = \"{PIN_B}\"\n");
     let full = mk_surroundings(&[("server", "env"), ("ca_hash", PIN_A)], &kernel, &file);
@@ -42,7 +42,7 @@ fn a_flag_wins_over_the_environment_and_that_over_the_kernel_and_that_over_the_f
 }
 
 #[test]
-fn only_a_machine_without_a_disk_uses_its_tpm_and_firmware_unasked() {
+fn only_diskless_machine_uses_tpm_and_firmware_by_default() {
     let root = tempfile::tempdir().unwrap();
     let [tpm, variables] = ["dev/tpmrm0", "sys/firmware/efi/efivars"].map(|path| root.path().join(path));
     let places = |line: &str, kernel: &str, is_ephemeral: fn(&Path) -> bool| {
@@ -59,7 +59,7 @@ fn only_a_machine_without_a_disk_uses_its_tpm_and_firmware_unasked() {
 }
 
 #[test]
-fn a_systemd_credential_comes_after_the_kernel_command_line() {
+fn kernel_command_line_overrides_systemd_credential() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("muster.token"), "from-credential\n").unwrap();
     std::fs::write(dir.path().join("muster.ca"), format!("{PIN_B}\n")).unwrap();
@@ -73,7 +73,7 @@ fn a_systemd_credential_comes_after_the_kernel_command_line() {
 }
 
 #[test]
-fn a_credential_that_the_service_will_get_is_enough_to_start_it() {
+fn credential_store_entry_counts_as_configured_server() {
     let (store, state) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let around = Surroundings { credential_stores: vec![store.path().to_owned()], ..Surroundings::default() };
     assert!(!around.name_a_server(state.path()));
@@ -82,13 +82,13 @@ fn a_credential_that_the_service_will_get_is_enough_to_start_it() {
 }
 
 #[test]
-fn several_servers_come_from_one_text() {
+fn server_list_is_comma_separated() {
     let around = mk_surroundings(&[("ca_hash", PIN_A)], "muster.server=10.0.0.5:9443,10.0.0.6:9443", "");
     assert_eq!(settings(&mk_args(""), &around).unwrap().servers.len(), 2);
 }
 
 #[test]
-fn a_token_as_an_argument_is_refused_with_the_reason() {
+fn token_argument_is_rejected_with_hint() {
     let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let error = settings(&mk_args("--token secret-token"), &around).unwrap_err();
     assert!(matches!(error, SettingsError::TokenArgument));
@@ -97,7 +97,7 @@ fn a_token_as_an_argument_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_token_is_read_from_its_file_and_does_not_print() {
+fn token_is_read_from_file_and_redacted_in_debug() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("token");
     std::fs::write(&path, " the-token\n").unwrap();
@@ -111,7 +111,7 @@ fn a_token_is_read_from_its_file_and_does_not_print() {
 }
 
 #[test]
-fn a_token_file_that_is_gone_does_not_stop_a_machine_that_has_enrolled() {
+fn enrolled_machine_starts_without_token_file() {
     let dir = tempfile::tempdir().unwrap();
     let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let line = format!("--state-dir {} --token-file /does/not/exist", dir.path().display());
@@ -121,7 +121,7 @@ fn a_token_file_that_is_gone_does_not_stop_a_machine_that_has_enrolled() {
 }
 
 #[test]
-fn what_is_missing_or_makes_no_sense_is_told_with_its_exit_code() {
+fn missing_or_invalid_settings_map_to_exit_codes() {
     let good = [("ca_hash", PIN_A), ("server", "a")];
     for (environment, line, code) in [
         (&good[..1], "", 2),
@@ -139,7 +139,7 @@ fn what_is_missing_or_makes_no_sense_is_told_with_its_exit_code() {
 }
 
 #[test]
-fn once_gives_up_after_ten_minutes_and_a_service_never() {
+fn give_up_timeout_defaults_to_10_minutes_only_with_once() {
     let around = mk_surroundings(&[("ca_hash", PIN_A), ("server", "a")], "", "");
     let limit = |line: &str| settings(&mk_args(line), &around).unwrap().give_up_after;
     assert_eq!(limit(""), None);
@@ -148,7 +148,7 @@ fn once_gives_up_after_ten_minutes_and_a_service_never() {
 }
 
 #[test]
-fn every_source_can_disable_the_etcd_tunnel_and_a_restart_remembers_it() {
+fn no_etcd_tunnel_is_read_from_every_source_and_persisted() {
     let dir = tempfile::tempdir().unwrap();
     let read = |flags: &str, around: Surroundings| {
         settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &around)

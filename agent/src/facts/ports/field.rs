@@ -1,4 +1,5 @@
-//! Machines as data centres have them, as folders like `/sys/class/net`.
+//! Regression tests with realistic data centre network setups, modelled as fake `/sys/class/net`
+//! directories.
 
 use muster_cluster::{Facts, Selector};
 
@@ -7,7 +8,8 @@ use super::*;
 const ONE: &str = "fc:15:b4:00:00:01";
 const TWO: &str = "fc:15:b4:00:00:02";
 
-/// Each line is an interface: name, address, then `FILE`, `FILE=TEXT` or `driver:NAME`.
+/// Returns the MAC addresses reported for a fake `/sys/class/net`. Each line of `interfaces` has a
+/// name, an address, and then any of `FILE`, `FILE=TEXT` and `driver:NAME`.
 fn told(interfaces: &str, boot_mac: &str) -> Vec<String> {
     let net = tempfile::tempdir().unwrap();
     for line in interfaces.replace("ONE", ONE).replace("TWO", TWO).lines() {
@@ -33,7 +35,7 @@ fn told(interfaces: &str, boot_mac: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_real_ports_are_told_whatever_else_there_is_and_virtual_functions_are_left_out() {
+fn physical_ports_are_reported_without_virtual_functions() {
     let boot = |seed: u8, port: &str, function: &str| {
         let line = |n| {
             format!(
@@ -57,7 +59,7 @@ fn the_real_ports_are_told_whatever_else_there_is_and_virtual_functions_are_left
 }
 
 #[test]
-fn beside_a_port_nothing_is_told_that_changes_or_that_other_machines_have() {
+fn unstable_and_shared_addresses_are_ignored() {
     for other in [
         "lo 00:00:00:00:00:00",
         "docker0 02:42:00:00:00:01",
@@ -84,7 +86,7 @@ fn beside_a_port_nothing_is_told_that_changes_or_that_other_machines_have() {
 }
 
 #[test]
-fn every_kind_of_port_is_told() {
+fn every_kind_of_physical_port_is_reported() {
     let guid = "00:02:c9:03:00:31:78:f2";
     let infiniband = format!("ib0 80:00:02:08:fe:80:00:00:00:00:00:00:{guid} driver:mlx5_core");
     for (interfaces, boot_mac, macs) in [

@@ -18,8 +18,8 @@ fn mk_call(script: &str, limit: Duration) -> Call {
     }
 }
 
-/// A program with that tag, once the kernel shows its name and its variables: `spawn` may
-/// return a moment before.
+/// Spawns a process with `tag` and waits until procfs shows its name and environment, which can lag
+/// behind `spawn`.
 fn mk_tagged(tag: &str) -> std::process::Child {
     let child = std::process::Command::new("sleep").arg("1000").env(process::TAG, tag).spawn().unwrap();
     let began = std::time::Instant::now();
@@ -31,7 +31,7 @@ fn mk_tagged(tag: &str) -> std::process::Child {
 }
 
 #[tokio::test]
-async fn both_streams_come_as_lines_and_standard_output_alone_too() {
+async fn output_is_streamed_and_stdout_captured_separately() {
     let mut live = Vec::new();
     let call = mk_call("echo one; echo two >&2; echo three; exit 4", Duration::from_secs(60));
     let output = mk_machine().run(call, &mut |line| live.push(line.to_owned())).await.unwrap();
@@ -42,14 +42,14 @@ async fn both_streams_come_as_lines_and_standard_output_alone_too() {
 }
 
 #[tokio::test]
-async fn standard_input_reaches_the_program() {
+async fn stdin_is_passed_to_process() {
     let call = Call { stdin: Some(Zeroizing::new(b"objects".to_vec())), ..mk_call("cat", Duration::from_secs(60)) };
     let output = mk_machine().run(call, &mut |_| {}).await.unwrap();
     assert_eq!((output.stdout, output.exit), (vec!["objects".to_owned()], Exit::Code(Some(0))));
 }
 
 #[tokio::test]
-async fn a_program_over_its_limit_is_ended_with_all_that_it_started() {
+async fn timeout_kills_process_and_its_children() {
     let call = mk_call("sleep 1000 & echo $!; wait", Duration::from_millis(200));
     let output = mk_machine().run(call, &mut |_| {}).await.unwrap();
     assert_eq!(output.exit, Exit::TimedOut);
@@ -59,7 +59,7 @@ async fn a_program_over_its_limit_is_ended_with_all_that_it_started() {
 }
 
 #[tokio::test]
-async fn stopping_ends_a_program() {
+async fn cancellation_terminates_process() {
     let call = mk_call("echo begun; exec sleep 1000", Duration::from_secs(600));
     let stop = call.stop.clone();
     let output = mk_machine().run(call, &mut |_| stop.cancel()).await.unwrap();
@@ -67,7 +67,7 @@ async fn stopping_ends_a_program() {
 }
 
 #[tokio::test]
-async fn a_child_that_a_signal_ends_is_interrupted_only_while_the_agent_stops() {
+async fn signalled_child_counts_as_interrupted_only_during_shutdown() {
     for (script, stops, expected) in [
         ("echo; kill -TERM $$", true, Exit::Stopped),
         ("echo; kill -TERM $$", false, Exit::Code(None)),
@@ -88,7 +88,7 @@ async fn a_child_that_a_signal_ends_is_interrupted_only_while_the_agent_stops() 
 }
 
 #[test]
-fn kubeadm_and_package_managers_are_critical_however_they_are_called() {
+fn kubeadm_and_package_managers_are_critical_commands() {
     for (program, arguments, expected) in [
         ("/var/lib/muster-upgrade/usr/bin/kubeadm", "config images list", true),
         ("env", "LC_ALL=C apt-get install", true),
@@ -101,9 +101,9 @@ fn kubeadm_and_package_managers_are_critical_however_they_are_called() {
 }
 
 #[tokio::test]
-async fn an_orphan_of_an_earlier_life_is_ended_and_another_agents_is_not() {
+async fn orphan_cleanup_kills_only_own_processes() {
     let (mut ours, mut theirs) = (mk_tagged("orphan-test"), mk_tagged("another-agent"));
-    // A zombie until it is reaped here, as an orphan would be by init.
+    // The child stays a zombie until it is reaped here, as init would reap an orphan.
     let reaper = std::thread::spawn(move || ours.wait().unwrap());
     process::end_tagged("orphan-test", &["kubeadm", "sleep"]).await;
     assert!(!reaper.join().unwrap().success());
@@ -113,7 +113,7 @@ async fn an_orphan_of_an_earlier_life_is_ended_and_another_agents_is_not() {
 }
 
 #[tokio::test]
-async fn a_daemon_that_a_call_started_is_no_orphan() {
+async fn orphan_cleanup_spares_daemons() {
     let machine = mk_machine();
     let mut daemon = mk_tagged("daemon-test");
     process::end_tagged("daemon-test", &["kubeadm", "kubectl"]).await;
@@ -125,7 +125,7 @@ async fn a_daemon_that_a_call_started_is_no_orphan() {
 
 #[test]
 #[ignore = "e2e: needs root"]
-fn only_roots_processes_in_the_hosts_pid_namespace_count_as_running() {
+fn only_root_processes_in_host_pid_namespace_count_as_running() {
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let cases = [("env", true), ("setpriv --reuid=65534", false), ("unshare --pid --kill-child", false)];
@@ -146,14 +146,14 @@ fn only_roots_processes_in_the_hosts_pid_namespace_count_as_running() {
 }
 
 #[tokio::test]
-async fn a_missing_program_is_an_error_that_names_it() {
+async fn missing_executable_error_includes_its_name() {
     let call = Call { program: "no-such-program", ..mk_call("", Duration::from_secs(1)) };
     let error = mk_machine().run(call, &mut |_| {}).await.unwrap_err();
     assert!(error.to_string().contains("no-such-program"));
 }
 
 #[test]
-fn files_lie_under_the_root_and_their_parents_are_made() {
+fn files_are_written_under_root_with_parent_directories() {
     let root = tempfile::tempdir().unwrap();
     let machine = Machine::new(root.path().to_owned(), "", String::new());
     machine.lay("/etc/kubernetes/pki/ca.crt", 0o644, b"ca").unwrap();
@@ -164,11 +164,11 @@ fn files_lie_under_the_root_and_their_parents_are_made() {
 }
 
 #[test]
-fn a_port_that_somebody_listens_on_is_in_use() {
+fn listening_port_is_detected_as_in_use() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     assert!(mk_machine().port_in_use(port));
-    // Another process may take a port the moment it is free: one of several stays free.
+    // Try several ports, because another process may take a port as soon as it is free.
     let is_free = |()| {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();

@@ -1,4 +1,4 @@
-//! Asks the real containerd of `K8S_LAB` about images. It needs root.
+//! Tests the CRI image calls against the real containerd in `K8S_LAB`. Requires root.
 
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -43,7 +43,7 @@ async fn write_archive(dir: &Path, name: &str, architecture: &str) {
 #[tokio::test]
 #[ignore = "e2e: needs root and containerd"]
 #[expect(clippy::disallowed_methods, reason = "a test looks for the lab")]
-async fn lab_an_image_for_another_architecture_is_not_present_until_the_right_one_is_imported() {
+async fn lab_image_state_detects_wrong_architecture() {
     const NAME: &str = "registry.example/pause:1";
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let home = tempfile::tempdir().unwrap();

@@ -8,7 +8,7 @@ fn transcripts() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/vectors/transcripts")
 }
 
-/// Both streams of every recorded run, by its name.
+/// Returns the combined stdout and stderr of every recorded kubeadm run, keyed by name.
 fn recorded() -> BTreeMap<String, String> {
     let mut runs = BTreeMap::<String, String>::new();
     for entry in fs::read_dir(transcripts()).unwrap() {
@@ -58,7 +58,7 @@ const EXPECTED: &[(&str, Cause)] = &[
 ];
 
 #[test]
-fn every_recorded_failure_has_its_cause() {
+fn recorded_failures_map_to_expected_causes() {
     let runs = recorded();
     let failed: Vec<&str> = runs.keys().map(String::as_str).filter(|name| name.starts_with("fail-")).collect();
     let expected: Vec<&str> = EXPECTED.iter().map(|(name, _)| *name).collect();
@@ -71,7 +71,7 @@ fn every_recorded_failure_has_its_cause() {
 }
 
 #[test]
-fn no_recorded_success_has_a_cause() {
+fn recorded_successes_produce_no_diagnosis() {
     let mut seen = 0;
     for (name, output) in recorded().iter().filter(|(name, _)| name.starts_with("ok-")) {
         assert_eq!(diagnose(output.lines()), None, "{name}");
@@ -81,7 +81,7 @@ fn no_recorded_success_has_a_cause() {
 }
 
 #[test]
-fn only_a_failure_in_the_checks_leaves_the_machine_untouched() {
+fn only_preflight_failures_leave_machine_untouched() {
     let runs = recorded();
     let untouched = |name: &str| diagnose(runs[name].lines()).unwrap().left_untouched();
     for name in ["fail-already-joined", "fail-ca-hash-mismatch", "fail-mixed-config-and-flags", "fail-no-token"] {
@@ -98,7 +98,7 @@ fn only_a_failure_in_the_checks_leaves_the_machine_untouched() {
 }
 
 #[test]
-fn the_message_is_the_error_without_stack_or_advice() {
+fn diagnosis_message_omits_stack_trace_and_hint() {
     let runs = recorded();
     let diagnosis = diagnose(runs["fail-control-plane-rejoin-reimaged-with-stale-etcd-member"].lines()).unwrap();
     assert_eq!(diagnosis.phase.as_deref(), Some("etcd-join"));
@@ -110,13 +110,13 @@ fn the_message_is_the_error_without_stack_or_advice() {
 }
 
 #[test]
-fn an_error_of_no_known_kind_is_unknown_and_keeps_its_words() {
+fn unrecognised_error_has_unknown_cause_and_keeps_message() {
     let diagnosis = diagnose(["error: the moon is full"]).unwrap();
     assert_eq!((diagnosis.cause, diagnosis.message.as_str()), (Cause::Unknown, "the moon is full"));
 }
 
 #[test]
-fn an_answer_of_a_proxy_is_told_from_one_of_the_api_server() {
+fn proxy_errors_are_distinguished_from_api_server_errors() {
     let request = "error: error execution phase preflight: couldn't validate the identity of the API Server: \
                    Get \"https://k8s.prod:6443/api/v1/namespaces/kube-public/configmaps/cluster-info?timeout=10s\": ";
     for (end, is_of_proxy) in [

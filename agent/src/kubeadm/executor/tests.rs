@@ -27,7 +27,7 @@ mod readiness;
 mod reboot;
 mod verdict;
 
-/// A machine in memory whose programs answer from a script.
+/// An in-memory host with scripted command output.
 #[derive(Default)]
 struct FakeHost {
     files: Mutex<BTreeMap<String, Vec<u8>>>,
@@ -35,16 +35,16 @@ struct FakeHost {
     synchronised: Mutex<Vec<String>>,
     /// The status and body of every API response; `None`: 200 with an empty object.
     api: Option<(u16, String)>,
-    /// Start of a command line, its exit code and its lines; the first that fits.
+    /// Scripted results: command-line prefix, exit code and output lines. The first match wins.
     answers: Vec<(&'static str, i32, Vec<String>)>,
-    /// Left behind by every call of kubeadm that is no reset, and taken away by a reset.
+    /// A file that every kubeadm command creates, except `kubeadm reset`, which deletes it.
     leaves: Option<&'static str>,
     members: Mutex<Vec<EtcdMembers>>,
     missing: &'static str,
     locked: &'static str,
-    /// Members of etcd that do not answer. With any, the own one runs.
+    /// Unresponsive etcd members. If there are any, the local member counts as running.
     silent: Vec<String>,
-    /// `None` if the container runtime does not answer.
+    /// The runtime's images. `None` if the container runtime is unreachable.
     images: Mutex<Option<Vec<String>>>,
 }
 
@@ -52,7 +52,7 @@ const RESET: &str = "kubeadm reset -f --skip-phases=remove-etcd-member";
 const VALIDATE: &str = "kubeadm config validate";
 
 impl FakeHost {
-    /// What was called, but for kubeadm's look at its configuration and for reading logs.
+    /// Returns the recorded commands, excluding `kubeadm config validate` and `journalctl`.
     fn calls(&self) -> Vec<String> {
         let calls = self.calls.lock().unwrap();
         calls.iter().filter(|call| !call.starts_with(VALIDATE) && !call.starts_with("journalctl")).cloned().collect()
@@ -213,7 +213,7 @@ fn failing(phase: &str, message: &str) -> (&'static str, i32, Vec<String>) {
 }
 
 #[tokio::test]
-async fn a_join_lays_files_down_and_tells_phases_and_scrubbed_lines() {
+async fn join_writes_files_and_reports_phases_and_redacted_output() {
     let lines = ["[preflight] Running pre-flight checks", "[kubelet-start] hunter2-hunter2 abcdef.0123456789abcdef"];
     let host = Arc::new(FakeHost {
         answers: vec![("kubeadm join", 0, lines.map(str::to_owned).to_vec())],
@@ -229,14 +229,14 @@ async fn a_join_lays_files_down_and_tells_phases_and_scrubbed_lines() {
 }
 
 #[tokio::test]
-async fn phases_skipped_by_the_configuration_stay_skipped_when_ours_are() {
+async fn configured_skip_phases_are_merged_into_flag() {
     let host = Arc::new(FakeHost::default());
     execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert!(host.calls()[0].ends_with("etcd-join,control-plane-join/mark-control-plane"), "{:?}", host.calls());
 }
 
 #[tokio::test]
-async fn a_failure_in_the_checks_is_clean_without_a_reset_and_leaves_no_ca_key() {
+async fn preflight_failure_skips_reset_and_deletes_ca_key() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "connection refused")], ..FakeHost::default() });
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
@@ -246,7 +246,7 @@ async fn a_failure_in_the_checks_is_clean_without_a_reset_and_leaves_no_ca_key()
 }
 
 #[tokio::test]
-async fn a_failure_that_changed_the_machine_is_followed_by_a_reset() {
+async fn failure_after_preflight_triggers_reset() {
     let host = Arc::new(FakeHost {
         answers: vec![failing("kubelet-wait-bootstrap", "failed while waiting for TLS bootstrap: hunter2-hunter2")],
         leaves: Some("/etc/kubernetes/bootstrap-kubelet.conf"),
@@ -260,7 +260,7 @@ async fn a_failure_that_changed_the_machine_is_followed_by_a_reset() {
 }
 
 #[tokio::test]
-async fn a_reset_that_fails_or_leaves_traces_is_not_clean() {
+async fn failed_or_incomplete_reset_is_not_reported_clean() {
     let mut host = FakeHost {
         answers: vec![failing("kubelet-start", "x"), ("kubeadm reset", 1, Vec::new())],
         ..FakeHost::default()
@@ -274,14 +274,14 @@ async fn a_reset_that_fails_or_leaves_traces_is_not_clean() {
 }
 
 #[tokio::test]
-async fn a_failed_part_of_a_control_plane_join_is_reset_even_when_it_failed_in_a_check() {
+async fn join_finish_preflight_failure_triggers_reset() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "x")], ..FakeHost::default() });
     execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert_eq!(host.calls().last().unwrap(), RESET);
 }
 
 #[tokio::test(start_paused = true)]
-async fn joining_etcd_ends_when_the_own_etcd_shows_a_voter() {
+async fn etcd_join_succeeds_once_local_member_is_voter() {
     let host = FakeHost {
         members: Mutex::new(vec![mk_members(true), mk_members(true), mk_members(false)]),
         ..FakeHost::default()
@@ -292,7 +292,7 @@ async fn joining_etcd_ends_when_the_own_etcd_shows_a_voter() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_learner_that_never_votes_fails_the_step_and_is_not_reset_without_a_proof() {
+async fn unpromoted_learner_fails_step_without_reset() {
     let host = FakeHost { members: Mutex::new(vec![mk_members(true)]), ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
@@ -302,7 +302,7 @@ async fn a_learner_that_never_votes_fails_the_step_and_is_not_reset_without_a_pr
 }
 
 #[tokio::test]
-async fn a_later_step_uses_the_configuration_that_an_earlier_one_laid_down() {
+async fn later_step_reuses_config_written_by_earlier_step() {
     let host = Arc::new(FakeHost::default());
     host.lay(CONFIG, 0o600, YAML.as_bytes()).unwrap();
     let job =
@@ -314,7 +314,7 @@ async fn a_later_step_uses_the_configuration_that_an_earlier_one_laid_down() {
 }
 
 #[tokio::test]
-async fn an_interrupted_call_is_either_resumed_or_reset() {
+async fn interrupted_job_is_resumed_or_reset() {
     let calls = async |kind, mode| {
         let host = Arc::new(FakeHost::default());
         let (ended, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;
@@ -330,7 +330,7 @@ async fn an_interrupted_call_is_either_resumed_or_reset() {
 }
 
 #[tokio::test]
-async fn no_argument_of_any_program_is_a_secret() {
+async fn command_arguments_never_contain_secrets() {
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::WaitReady) {
         let host = Arc::new(FakeHost { members: Mutex::new(vec![mk_members(false)]), ..FakeHost::default() });
         execute(&host, mk_job(kind, Mode::Fresh, mk_payload())).await;
@@ -343,7 +343,7 @@ async fn no_argument_of_any_program_is_a_secret() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_tells_each_change_once_and_ends_when_stopped() {
+async fn wait_ready_reports_each_change_once_and_is_cancellable() {
     let json = r#"{"metadata":{"uid":"u"},"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"cni"}]}}"#;
     let host = Arc::new(FakeHost { api: Some((200, json.to_owned())), missing: "kubectl", ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
@@ -358,7 +358,7 @@ async fn a_watch_tells_each_change_once_and_ends_when_stopped() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_nobody_can_see_says_why_and_is_never_reset_for_it() {
+async fn wait_ready_reports_api_error_without_reset() {
     let host = Arc::new(FakeHost { api: Some((401, r#"{"message":"Unauthorized"}"#.into())), ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let (ended, lines, _) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;

@@ -1,4 +1,4 @@
-//! What holds a machine back, before any secret is sent to it.
+//! Tests for the preflight checks that block a join before any secret is sent to the machine.
 
 use tokio_stream::StreamExt as _;
 
@@ -7,7 +7,7 @@ use crate::preflight::NOT_CHECKED;
 
 const CHECKS: &str = "kubeadm init phase preflight";
 
-/// A gRPC server without any service at that socket, as Docker's containerd is to a kubelet.
+/// Starts a gRPC server with no services at `path`, like Docker's containerd with CRI disabled.
 fn serve_no_cri(bench: &Bench, path: &str) {
     bench.sockets.lock().unwrap().retain(|socket| socket.local_addr().unwrap().as_pathname() != Some(&bench.at(path)));
     let listener = bench.bind(path);
@@ -19,7 +19,7 @@ fn serve_no_cri(bench: &Bench, path: &str) {
 }
 
 #[tokio::test]
-async fn a_good_machine_has_no_finding_but_is_not_checked_before_its_requirements_are_known() {
+async fn healthy_machine_has_no_findings_once_requirements_are_known() {
     let bench = Bench::new();
     let report = Kubeadm::new(bench.clone()).preflight(Standing::default()).await;
     assert!(report.passes() && report.finding(NOT_CHECKED).is_some());
@@ -31,21 +31,21 @@ async fn a_good_machine_has_no_finding_but_is_not_checked_before_its_requirement
 }
 
 #[tokio::test]
-async fn preflight_finds_a_runtime_without_cri_holds_the_machine_back_and_says_what_to_change() {
+async fn runtime_without_cri_fails_preflight_with_hint() {
     let bench = Bench::new();
     serve_no_cri(&bench, CONTAINERD);
     bench.write("/etc/containerd/config.toml", "disabled_plugins = [\"cri\"]\n");
     let report = bench.preflight(&worker()).await;
     let words = ["\"cri\" out of disabled_plugins in /etc/containerd/config.toml", "restart containerd"];
     assert!(found(&report, "ContainerRuntimeWithoutCri", &words).fatal);
-    // Beside a runtime that has it, Docker's own containerd is no fault.
+    // Docker's containerd is acceptable if another runtime provides CRI.
     bench.listen(CRIO);
     let report = bench.preflight(&worker()).await;
     assert_eq!((report.cri_socket.as_str(), report.passes()), (CRIO, true));
 }
 
 #[tokio::test]
-async fn a_cri_socket_of_the_cluster_file_reaches_kubeadm_in_every_call_and_preflight_speaks_of_that_runtime() {
+async fn configured_cri_socket_is_used_by_preflight_and_reset() {
     let bench = Bench::new();
     let needs = Requirements { cri_socket: CRIO.to_owned(), ..worker() };
     assert!(found(&bench.preflight(&needs).await, "ContainerRuntimeMissing", &[CRIO]).fatal);
@@ -63,7 +63,7 @@ async fn a_cri_socket_of_the_cluster_file_reaches_kubeadm_in_every_call_and_pref
 }
 
 #[tokio::test]
-async fn muster_says_before_a_control_plane_begins_what_is_in_the_folder_of_etcd_and_it_is_no_leftover() {
+async fn non_empty_etcd_directory_is_reported_but_not_as_leftover() {
     let bench = Bench::new();
     fs::create_dir_all(bench.at("/var/lib/etcd/lost+found")).unwrap();
     let report = bench.preflight(&control_plane()).await;
@@ -78,7 +78,7 @@ async fn muster_says_before_a_control_plane_begins_what_is_in_the_folder_of_etcd
 }
 
 #[tokio::test]
-async fn the_leftovers_include_the_data_dir_of_the_cluster_and_what_muster_advises_removes_them() {
+async fn etcd_data_in_custom_directory_is_reported_as_leftover() {
     let bench = Bench::new();
     bench.write("/data/etcd/member/wal/0.wal", "");
     let needs = Requirements { etcd_dir: "/data/etcd".to_owned(), ..control_plane() };
@@ -89,7 +89,7 @@ async fn the_leftovers_include_the_data_dir_of_the_cluster_and_what_muster_advis
 }
 
 #[tokio::test]
-async fn preflight_finds_hostname_override_node_ip_and_provider_id_and_says_that_they_contradict_the_record() {
+async fn conflicting_kubelet_flags_fail_preflight() {
     let mut needs = worker();
     needs.kubelet_flags.insert("node-ip".to_owned(), "192.0.2.7".to_owned());
     let bench = Bench::new();
@@ -101,7 +101,7 @@ async fn preflight_finds_hostname_override_node_ip_and_provider_id_and_says_that
     {
         assert!(found(&report, "KubeletFlag", &["/etc/default/kubelet", flag, "contradicts", record]).fatal);
     }
-    // The same name, a comment, and an address where the record has none.
+    // No conflict: the same name, a comment, and an address that the node record does not set.
     bench.write(
         "/etc/default/kubelet",
         "# --provider-id=x\nKUBELET_EXTRA_ARGS=--hostname-override=N1 --node-ip=10.0.0.1",
@@ -110,7 +110,7 @@ async fn preflight_finds_hostname_override_node_ip_and_provider_id_and_says_that
 }
 
 #[tokio::test]
-async fn the_machine_is_held_back_with_the_name_of_what_runs_there_before_any_secret_is_sent_to_it() {
+async fn port_in_use_fails_preflight_and_names_process() {
     let bench = Bench::new();
     bench.take_port(6443);
     assert!(bench.preflight(&worker()).await.passes(), "a worker may have a proxy for the API");
@@ -124,7 +124,7 @@ async fn the_machine_is_held_back_with_the_name_of_what_runs_there_before_any_se
 }
 
 #[tokio::test]
-async fn the_finding_names_the_place_where_the_programs_are_and_says_that_packages_are_needed() {
+async fn snap_binaries_are_reported_with_hint_to_install_packages() {
     let bench = Bench::new();
     let move_to = |from: &str, to: &str| {
         fs::create_dir_all(bench.at(to)).unwrap();
@@ -141,7 +141,7 @@ async fn the_finding_names_the_place_where_the_programs_are_and_says_that_packag
 }
 
 #[tokio::test]
-async fn what_kubeadm_does_not_refuse_or_explain_is_found_with_what_to_do() {
+async fn problems_missed_by_kubeadm_are_reported_with_hints() {
     type Row = (fn(&Bench, &mut Requirements), &'static str, &'static str, bool);
     const DROP_IN: &str = "/etc/systemd/system/kubelet.service.d/20-old.conf";
     const SWAPS: &str = "Filename\n/swapfile file\n";
@@ -199,9 +199,9 @@ fn mount_read_only(bench: &Bench, top: &'static str) {
     bench.volumes.lock().unwrap().push((top, Volume { read_only: true, ..Volume::default() }));
 }
 
-/// On one disk for all, the kubelets of 1.33.4 and 1.34.3 report `DiskPressure` with 13 % free.
+/// With a single disk, kubelets 1.33.4 and 1.34.3 report `DiskPressure` at 13% free.
 #[tokio::test]
-async fn a_disk_is_too_full_where_the_kubelet_begins_to_evict() {
+async fn disk_space_warning_matches_kubelet_eviction_thresholds() {
     for (top, space, free_inodes_percent, said) in [
         ("/", 15, Some(5), None),
         ("/", 14, Some(5), Some("/var/lib/containerd has 14 % of its space")),

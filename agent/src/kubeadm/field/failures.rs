@@ -1,4 +1,4 @@
-//! What a failed attempt tells, and what it leaves.
+//! Tests for the messages and cleanup of failed attempts.
 
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
@@ -14,7 +14,7 @@ const SECRET: &str = "hunter2-hunter2";
 const UNHEALTHY: &str =
     "error: error execution phase wait-control-plane: failed while waiting for the kubelet to start";
 
-/// Does a job; also returns the lines that go to the server.
+/// Runs a job and returns its outcome and the log lines sent to the server.
 pub(super) async fn run(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind) -> (Ended, Vec<String>) {
     run_with_argument(bench, needs, kind, "").await
 }
@@ -66,8 +66,8 @@ async fn run_with(
     (ended, news.filter_map(|news| if let News::Line(_, line) = news { Some(line) } else { None }).collect())
 }
 
-/// A machine whose kubeadm writes its files and fails, and whose reset empties what kubeadm 1.33
-/// and 1.34 empty.
+/// Creates a host on which kubeadm writes its files and then fails. Its reset empties the same
+/// directories as kubeadm 1.33 and 1.34.
 pub(super) fn failing() -> Arc<Bench> {
     let bench = Bench::new();
     for start in ["kubeadm init --config", "kubeadm join --config"] {
@@ -102,7 +102,7 @@ pub(super) async fn fail(bench: &Arc<Bench>) -> (Failure, Vec<String>) {
     (failure, lines)
 }
 
-/// Each file and link of the machine, with mode, size and target.
+/// Lists every file and symlink on the host, with mode, size and target.
 fn listing(bench: &Bench) -> Vec<String> {
     let arguments = ["(", "-type", "f", "-o", "-type", "l", ")", "-printf", "%P %m %s %l\\n"];
     let found = std::process::Command::new("find").arg(bench.root.path()).args(arguments).output().unwrap();
@@ -112,7 +112,7 @@ fn listing(bench: &Bench) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn what_lay_there_before_the_first_attempt_is_put_back_after_a_reset_of_musters_own() {
+async fn preexisting_files_are_restored_after_automatic_reset() {
     let bench = failing();
     let own = ["/etc/kubernetes/pki/oidc-ca.crt", "/etc/kubernetes/pki/encryption.yaml"];
     own.iter().for_each(|path| bench.write(path, "the image's"));
@@ -124,7 +124,7 @@ async fn what_lay_there_before_the_first_attempt_is_put_back_after_a_reset_of_mu
 }
 
 #[tokio::test]
-async fn after_any_failure_the_machine_has_the_files_that_it_had_and_no_others() {
+async fn failed_attempt_leaves_files_unchanged() {
     for (kind, is_refused) in [(JobKind::Init, false), (JobKind::Init, true), (JobKind::JoinWorker, false)] {
         let bench = failing();
         for path in [
@@ -157,7 +157,7 @@ async fn after_any_failure_the_machine_has_the_files_that_it_had_and_no_others()
 }
 
 #[tokio::test]
-async fn a_reset_of_a_member_keeps_what_came_later_and_no_copy_of_a_key_of_the_cluster() {
+async fn reset_keeps_user_files_and_deletes_cluster_key_copies() {
     let bench = failing();
     bench.says("kubeadm init --config", 0, "");
     bench.write("/etc/kubernetes/pki/oidc/ca.crt", "old");
@@ -179,7 +179,7 @@ async fn a_reset_of_a_member_keeps_what_came_later_and_no_copy_of_a_key_of_the_c
 }
 
 #[tokio::test]
-async fn the_failure_that_the_operator_sees_has_the_kubelets_own_last_error() {
+async fn failure_message_includes_last_kubelet_error() {
     let bench = failing();
     let error =
         "\"command failed\" err=\"failed to run Kubelet: kubelet is configured to not run on a host using cgroup v1\"";
@@ -196,7 +196,7 @@ async fn the_failure_that_the_operator_sees_has_the_kubelets_own_last_error() {
 }
 
 #[tokio::test]
-async fn the_reason_is_found_in_whichever_log_has_it_scrubbed_and_bounded() {
+async fn log_excerpts_are_found_redacted_and_truncated() {
     const API: &str = "/var/log/pods/kube-system_kube-apiserver-n1_1/kube-apiserver/3.log";
     const ETCD: &str = "/var/log/pods/kube-system_etcd-n1_2/etcd/0.log";
     let noise = "E1223 10:00:00.1 1 pod_workers.go:1] \"Error syncing pod, skipping\" err=\"CrashLoopBackOff\"";
@@ -238,7 +238,7 @@ async fn the_reason_is_found_in_whichever_log_has_it_scrubbed_and_bounded() {
 }
 
 #[tokio::test]
-async fn no_join_begins_where_a_link_out_of_the_mounted_root_hides_files_that_a_reset_would_delete() {
+async fn symlink_out_of_host_root_blocks_join() {
     for link in ["/etc/kubernetes/pki", "/var/lib/kubelet"] {
         let bench = failing();
         bench.write("/data-disk/brought/oidc-ca.crt", "of the image");
@@ -252,7 +252,7 @@ async fn no_join_begins_where_a_link_out_of_the_mounted_root_hides_files_that_a_
 }
 
 #[tokio::test]
-async fn certificates_are_not_renewed_while_somebody_else_runs_kubeadm() {
+async fn renewal_is_refused_while_kubeadm_is_running() {
     let bench = Bench::new();
     bench.running.lock().unwrap().push("kubeadm");
     let (ended, _) = run(&bench, &control_plane(), JobKind::RenewCertificates).await;
@@ -260,7 +260,7 @@ async fn certificates_are_not_renewed_while_somebody_else_runs_kubeadm() {
 }
 
 #[tokio::test]
-async fn a_restored_control_plane_is_adopted_only_if_its_etcd_answers_without_an_alarm() {
+async fn adopt_requires_reachable_etcd_without_alarms() {
     let bench = Bench::new();
     for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
         bench.write(&format!("/etc/kubernetes/{name}"), "");

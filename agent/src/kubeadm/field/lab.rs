@@ -1,11 +1,12 @@
-//! What the real kubeadm of `K8S_LAB` says, in a network namespace without any route. It needs
+//! Tests against the real kubeadm in `K8S_LAB`, in a network namespace without routes. Requires
 //! root.
 
 use std::process::Command;
 
 use super::*;
 
-/// A machine whose checks are those of the real kubeadm, after `prepare` has run in its namespace.
+/// Creates a host that runs real kubeadm preflight checks, after running `prepare` in the
+/// namespace.
 #[expect(clippy::disallowed_methods, reason = "a test looks for the lab")]
 fn with_real_kubeadm(prepare: &'static str) -> Arc<Bench> {
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
@@ -23,7 +24,7 @@ fn with_real_kubeadm(prepare: &'static str) -> Arc<Bench> {
     bench
 }
 
-/// What this computer itself may lack.
+/// Ignores the preflight checks that the test machine itself may fail.
 fn ignoring(needs: Requirements) -> Requirements {
     let ignored = ["SystemVerification", "Service-Kubelet", "NumCPU", "Mem"].map(str::to_owned).into();
     Requirements { ignored, ..needs }
@@ -31,7 +32,7 @@ fn ignoring(needs: Requirements) -> Requirements {
 
 #[tokio::test]
 #[ignore = "e2e: needs root and kubeadm"]
-async fn a_control_plane_without_an_address_waits_with_the_reason_that_it_has_no_default_route() {
+async fn control_plane_without_address_or_default_route_fails_preflight() {
     let bench = with_real_kubeadm("true");
     let report = bench.preflight(&ignoring(control_plane())).await;
     assert!(found(&report, "KubeadmPreflight", &["no default route", "address"]).fatal);
@@ -43,12 +44,12 @@ async fn a_control_plane_without_an_address_waits_with_the_reason_that_it_has_no
 
 #[tokio::test]
 #[ignore = "e2e: needs root and kubeadm"]
-async fn what_the_real_kubeadm_refuses_holds_a_control_plane_back_and_spares_a_worker_as_kubeadm_does() {
+async fn disabled_ip_forwarding_is_fatal_only_for_control_plane() {
     const FORWARDING: &str = "FileContent--proc-sys-net-ipv4-ip_forward";
     let bench = with_real_kubeadm("echo 0 >/proc/sys/net/ipv4/ip_forward");
     let needs = ignoring(Requirements { api_address: "192.0.2.21".to_owned(), ..control_plane() });
     assert!(found(&bench.preflight(&needs).await, FORWARDING, &["not set to 1", "sysctl"]).fatal);
-    // The runtime is only on the bench, so kubeadm finds none.
+    // The runtime socket exists only under the fake root, so kubeadm cannot find it.
     bench.listen("/run/none/cri.sock");
     let report =
         bench.preflight(&ignoring(Requirements { cri_socket: "/run/none/cri.sock".to_owned(), ..worker() })).await;

@@ -1,4 +1,4 @@
-//! The common lines of each log, among the errors of a healthy machine, lead to their fixes.
+//! Tests that common log errors produce the right hint, despite harmless errors in the same log.
 
 use super::failures::{fail, failing};
 
@@ -11,7 +11,7 @@ const ENDS: &str = "E1223 10:00:00.1 1 run.go:72] \"command failed\" err=";
 const SANDBOX: &str = "level=error msg=\"RunPodSandbox failed\" error=";
 const WARNS: &str = "{\"level\":\"warn\",\"msg\":";
 
-/// A log, how its line begins, what that says, and words of the fix.
+/// Test cases: log path, line prefix, error text and a substring of the expected hint.
 #[rustfmt::skip]
 const LINES: &[(&str, &str, &str, &str)] = &[
     (KUBELET, ENDS, "Failed to enforce System Reserved Cgroup Limits on system.slice", "enforceNodeAllocatable"),
@@ -35,7 +35,7 @@ const LINES: &[(&str, &str, &str, &str)] = &[
 ];
 
 #[tokio::test]
-async fn each_common_line_of_a_log_leads_to_its_fix() {
+async fn common_log_errors_produce_matching_hints() {
     let usual = "level=warning msg=\"failed to load plugin devmapper\" error=\"devmapper not configured\"";
     for (log, start, says, fix) in LINES {
         let bench = failing();

@@ -1,4 +1,4 @@
-//! Resets of machines with etcd data, when no other member can confirm that they are safe.
+//! Tests for resetting a machine with etcd data when no other member can confirm that it is safe.
 
 use super::failures::{failing, run, run_with_argument};
 use super::*;
@@ -32,7 +32,7 @@ fn assert_unchanged(bench: &Bench, ended: &Ended, reason: &str) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_step_resets_a_member_while_etcd_does_not_answer() {
+async fn etcd_member_is_not_reset_while_peers_are_unreachable() {
     for kind in [JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::Reset] {
         let bench = member(&format!("n1=https://192.0.2.11:2380,n2={OWN}"));
         bench.says("kubeadm join", 1, "error: error execution phase etcd-join: context deadline exceeded");
@@ -43,7 +43,7 @@ async fn no_step_resets_a_member_while_etcd_does_not_answer() {
 }
 
 #[tokio::test]
-async fn a_join_on_a_member_neither_overwrites_nor_removes_its_files() {
+async fn join_on_existing_member_leaves_its_files_untouched() {
     for kind in [JobKind::Init, JobKind::JoinPrepare, JobKind::JoinWhole, JobKind::JoinWorker] {
         let bench = member(&format!("n2={OWN}"));
         let (ended, _) = run(&bench, &control_plane(), kind).await;
@@ -53,7 +53,7 @@ async fn a_join_on_a_member_neither_overwrites_nor_removes_its_files() {
 }
 
 #[tokio::test]
-async fn the_last_member_needs_a_confirmation_which_is_audited_and_keeps_the_data() {
+async fn last_member_reset_requires_force_and_backs_up_data() {
     for is_own_disk in [false, true] {
         let bench = member(&format!("n2={OWN}"));
         bench.volumes.lock().unwrap().extend(is_own_disk.then(|| ("/var/lib/etcd/", Volume::default())));
@@ -67,7 +67,7 @@ async fn the_last_member_needs_a_confirmation_which_is_audited_and_keeps_the_dat
 }
 
 #[tokio::test(start_paused = true)]
-async fn not_even_a_confirmation_resets_a_machine_while_kubeadm_runs() {
+async fn forced_reset_is_refused_while_kubeadm_is_running() {
     let bench = member(&format!("n2={OWN}"));
     bench.running.lock().unwrap().push("kubeadm");
     let (ended, _) = run_with_argument(&bench, &control_plane(), JobKind::Reset, "uid 0").await;
@@ -75,7 +75,7 @@ async fn not_even_a_confirmation_resets_a_machine_while_kubeadm_runs() {
 }
 
 #[tokio::test]
-async fn a_failed_init_is_reset_and_its_data_is_moved_aside() {
+async fn failed_init_is_reset_and_etcd_data_is_backed_up() {
     let bench = failing();
     bench.does("kubeadm init --config", |bench, _| {
         bench.write(DATABASE, "data");

@@ -1,4 +1,5 @@
-//! The machine against its site and its cluster: what is seen, with its values, and what to do.
+//! Tests for preflight checks that compare a machine with its network environment and its cluster.
+//! Each finding must report the observed values and a fix.
 
 use std::net::{SocketAddr, TcpListener};
 
@@ -12,10 +13,11 @@ use crate::report::MESSAGE_BYTES_MAX;
 const CONFIG: &str = "/etc/containerd/config.toml";
 const RUNTIME_UNIT: &str = "/etc/systemd/system/containerd.service.d/proxy.conf";
 const VIP: &str = "/etc/kubernetes/manifests/kube-vip.yaml";
-/// Nothing listens on the port of tcpmux.
+/// A closed port: nothing listens on tcpmux.
 const CLOSED: &str = "127.0.0.1:1";
 
-/// A change, the one finding that it gives, a value that was seen, and words of the fix.
+/// A test case: a change to the host, the expected check name, an observed value, and a substring
+/// of the hint.
 type Row = (fn(&Bench, &mut Requirements), &'static str, &'static str, &'static str);
 
 fn in_cluster() -> Requirements {
@@ -56,7 +58,7 @@ async fn each_warns(table: &[Row]) {
 }
 
 #[tokio::test]
-async fn routes_name_servers_and_proxies_are_compared_with_the_cluster() {
+async fn network_conflicts_with_cluster_produce_warnings() {
     const FOUR: &str = "nameserver 192.0.2.1\nnameserver 192.0.2.2\nnameserver 192.0.2.3\nnameserver 192.0.2.4";
     const OF_RUNTIME: &str = "Environment=\"HTTPS_PROXY=http://ann:pa55@proxy:3128\" \"NO_PROXY=localhost, .corp\"";
     each_warns(&[
@@ -105,7 +107,7 @@ async fn routes_name_servers_and_proxies_are_compared_with_the_cluster() {
 }
 
 #[tokio::test]
-async fn what_a_join_must_reach_is_tried_before() {
+async fn unreachable_join_dependencies_produce_warnings() {
     each_warns(&[
         (
             |_, needs| endpoint(needs, Stage::Later, CLOSED),
@@ -156,7 +158,7 @@ async fn what_a_join_must_reach_is_tried_before() {
 }
 
 #[tokio::test]
-async fn settings_that_kubeadm_accepts_and_with_which_pods_do_not_run_are_named() {
+async fn system_settings_that_break_pods_produce_warnings() {
     const UNIT: &str = "/etc/systemd/system/kubelet.service";
     each_warns(&[
         (|b, _| b.write("/proc/sys/net/ipv4/ip_forward", "1"), "BridgeNetfilter", "bridge-nf-call", "modprobe"),
@@ -193,7 +195,7 @@ async fn settings_that_kubeadm_accepts_and_with_which_pods_do_not_run_are_named(
 }
 
 #[tokio::test]
-async fn mounts_and_what_the_next_boot_takes_back_are_named() {
+async fn bad_mounts_and_boot_time_settings_produce_warnings() {
     const ZRAM: &str = "/usr/lib/systemd/zram-generator.conf";
     const DPHYS: &str = "/etc/systemd/system/multi-user.target.wants/dphys-swapfile.service";
     each_warns(&[
@@ -207,7 +209,7 @@ async fn mounts_and_what_the_next_boot_takes_back_are_named() {
 }
 
 #[tokio::test]
-async fn a_machine_that_is_set_up_well_for_its_site_has_no_finding() {
+async fn correctly_configured_machine_has_no_findings() {
     let (bench, api) = (Bench::new(), TcpListener::bind("127.0.0.1:0").unwrap());
     let address: SocketAddr = api.local_addr().unwrap();
     muster_dial::testing::name("well.prod:6443", &[address]);
@@ -229,7 +231,7 @@ async fn a_machine_that_is_set_up_well_for_its_site_has_no_finding() {
     ] {
         bench.write(path, text);
     }
-    // The runtime has a proxy, so its registry need not answer here.
+    // The runtime uses a proxy, so its registry need not be directly reachable.
     let mut needs = Requirements { image_repository: CLOSED.into(), etcd: vec![address.to_string()], ..in_cluster() };
     for (stage, at) in [(Stage::Later, "well.prod:6443"), (Stage::First, "127.0.0.1:6443"), (Stage::Waiting, CLOSED)] {
         endpoint(&mut needs, stage, at);
@@ -238,7 +240,7 @@ async fn a_machine_that_is_set_up_well_for_its_site_has_no_finding() {
 }
 
 #[tokio::test]
-async fn a_hosts_file_is_a_mirror_only_for_its_registry_and_if_containerd_is_told_its_directory() {
+async fn hosts_toml_mirror_requires_matching_registry_and_config_path() {
     for (config_path, file, expected) in [
         ("", "certs.d/127.0.0.1:1", Some("config_path")),
         ("/etc/containerd/certs.d", "certs.d/docker.io", Some("HTTPS_PROXY")),
@@ -257,9 +259,9 @@ async fn a_hosts_file_is_a_mirror_only_for_its_registry_and_if_containerd_is_tol
 }
 
 #[tokio::test]
-async fn an_endpoint_that_the_resolver_does_not_know_holds_the_machine_back() {
+async fn unresolvable_endpoint_fails_preflight() {
     let (bench, mut needs) = (Bench::new(), in_cluster());
-    // The resolver refuses a name with an empty label without asking anybody.
+    // The resolver rejects a name with an empty label without sending a query.
     endpoint(&mut needs, Stage::First, "k8s..prod:6443");
     assert!(found(&bench.preflight(&needs).await, "Endpoint", &["k8s..prod:6443", "/etc/hosts"]).fatal);
     bench.write("/etc/hosts", "192.0.2.10 k8s..prod");
@@ -267,7 +269,7 @@ async fn an_endpoint_that_the_resolver_does_not_know_holds_the_machine_back() {
 }
 
 #[test]
-fn every_failure_keeps_its_words_and_says_what_to_do() {
+fn failure_message_is_preserved_and_gets_hint() {
     for cause in Cause::VARIANTS {
         let said = advice::added(*cause, &"x".repeat(MESSAGE_BYTES_MAX), 100);
         let (seen, to_do) = said.split_once(". To do: ").unwrap();
@@ -283,7 +285,7 @@ fn every_failure_keeps_its_words_and_says_what_to_do() {
         ("net/http: TLS handshake timeout", "MTU"),
         ("inotify_add_watch /sys/fs/cgroup: no space left on device", "max_user_watches"),
         ("the Node did not become Ready in time; cni plugin not initialized", "network plugin"),
-        // Every kubelet says so until its cluster has a network plugin.
+        // Every kubelet logs this until a network plugin is installed.
         ("wait-control-plane; log of kubelet: cni plugin not initialized", "endpoint"),
     ] {
         let said = advice::added(Cause::ControlPlaneUnhealthy, words, 0);

@@ -1,5 +1,5 @@
-//! Checks of a machine that is to join, for what kubeadm does not refuse or does not explain. Each
-//! becomes a warning if `ignorePreflightErrors` of the cluster file names it.
+//! Pre-join checks for problems that kubeadm misses or explains poorly. Listing a check in the
+//! cluster file's `ignorePreflightErrors` downgrades it to a warning.
 
 use crate::host::{EntryKind, Host};
 use crate::kubeadm::kept;
@@ -8,14 +8,15 @@ use crate::preflight::{Finding, Preflight, Requirements};
 /// kubeadm's default for `etcd.local.dataDir`.
 pub(in crate::kubeadm) const ETCD_DIR: &str = "/var/lib/etcd";
 
-/// The files in which packages and administrators give the kubelet more flags. These come last on
-/// its command line, so they win over kubeadm's.
+/// Environment files that add kubelet flags. These flags come last on the command line, so they
+/// override kubeadm's.
 const KUBELET_FILES: [&str; 3] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet", "/etc/conf.d/kubelet"];
 pub(super) const KUBELET_UNIT: &str = "/etc/systemd/system/kubelet.service";
 
-/// The kubelet's flags that say which node it is.
+/// The kubelet flags that determine the node's identity.
 const OF_NODE: [&str; 3] = ["hostname-override", "node-ip", "provider-id"];
-/// Flags of old guides, which no kubelet since 1.27 starts with.
+/// Removed flags that old guides still recommend. Since 1.27, the kubelet fails to start with any
+/// of them.
 const REMOVED: [&str; 10] = [
     "allow-privileged",
     "cadvisor-port",
@@ -29,28 +30,28 @@ const REMOVED: [&str; 10] = [
     "network-plugin",
 ];
 
-/// The services of distributions of Kubernetes that bring a kubelet of their own.
+/// The systemd services of Kubernetes distributions that run their own kubelet.
 const DISTRIBUTIONS: [&str; 7] =
     ["k3s", "k3s-agent", "rke2-server", "rke2-agent", "k0scontroller", "k0sworker", "snap.microk8s.daemon-kubelite"];
 
-/// What to do if a machine lacks the resolver file of the cluster's kubelets.
+/// The hint for a machine that lacks the kubelet's configured `resolv.conf`.
 const OTHER_RESOLVER: &str =
     "make that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs of the cluster file";
 
-/// What to do if a load balancer has the API server's port.
+/// The hint for when a load balancer uses the API server's port.
 const OTHER_PORT: &str = ". Beside a load balancer, move the API servers with kubeadm.init.localAPIEndpoint.bindPort";
 
-/// The folders whose disks the kubelet watches, each with the percent of its space that must be
-/// free. These are the defaults of `evictionHard` for `nodefs.available` and `imagefs.available`.
+/// The directories whose file systems the kubelet monitors, each with its minimum free space in
+/// percent. These are the `evictionHard` defaults for `nodefs.available` and `imagefs.available`.
 const DISKS: [(&str, u64); 3] = [(KUBELET_DIR, 10), ("/var/lib/containerd", 15), ("/var/lib/containers", 15)];
-/// The percent of inodes that must be free on each of these disks.
+/// The minimum percentage of free inodes on each file system in `DISKS`.
 const FREE_INODES_PERCENT: u64 = 5;
 const KUBELET_DIR: &str = "/var/lib/kubelet";
 
-/// The most names that one finding lists.
+/// The maximum number of file names listed in one finding.
 const NAMES_MAX: usize = 5;
 
-/// A machine, and the findings about it so far.
+/// The inputs and accumulated findings of one run of the checks.
 pub(super) struct Checks<'a> {
     pub(super) host: &'a dyn Host,
     pub(super) needs: &'a Requirements,
@@ -72,13 +73,13 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
 }
 
 impl Checks<'_> {
-    /// Each finding says what was seen, with the values, and what to do.
+    /// Records a finding, with the observed problem `seen` and the hint `fix`.
     pub(super) fn find(&mut self, check: &str, fatal: bool, seen: &str, fix: &str) {
         let (message, fatal) = (format!("{seen}. To do: {fix}"), fatal && !self.needs.ignores(check));
         self.findings.push(Finding { check: check.to_owned(), message, fatal });
     }
 
-    /// For a check that may be wrong. `ignorePreflightErrors` silences it.
+    /// Records a warning from a heuristic check, unless `ignorePreflightErrors` lists it.
     pub(super) fn warn(&mut self, check: &str, seen: &str, fix: &str) {
         if !self.needs.ignored.iter().any(|name| name.eq_ignore_ascii_case(check)) {
             self.find(check, false, seen, fix);
@@ -89,30 +90,30 @@ impl Checks<'_> {
         super::read(self.host, path)
     }
 
-    /// The lines of a file, without indentation and comment lines.
+    /// Reads a configuration file, without indentation and comment lines.
     pub(super) fn settings_in(&self, path: &str) -> String {
         let text = self.text(path);
         text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).flat_map(|line| [line, "\n"]).collect()
     }
 
-    /// The paths of the files in a folder, sorted.
+    /// Returns the sorted paths of the files in a directory.
     fn paths_in(&self, folder: &str) -> Vec<String> {
         let mut names = self.host.files(folder).unwrap_or_default();
         names.sort_unstable();
         names.iter().map(|name| format!("{folder}/{name}")).collect()
     }
 
-    /// The paths of `PATH.d/*.conf`, sorted.
+    /// Returns the sorted paths that match `PATH.d/*.conf`.
     pub(super) fn drop_ins(&self, path: &str) -> Vec<String> {
         self.paths_in(&format!("{path}.d")).into_iter().filter(|file| file.ends_with(".conf")).collect()
     }
 
-    /// The settings in all files of a folder. Those that count most come first.
+    /// Concatenates the settings of all files in a directory, highest precedence first.
     pub(super) fn files_in(&self, folder: &str) -> String {
         self.paths_in(folder).iter().rev().map(|file| self.settings_in(file)).collect()
     }
 
-    /// The settings in `PATH.d`, then those of `path`.
+    /// Concatenates the settings in `PATH.d` and then those in `path`.
     pub(super) fn with_drop_ins(&self, path: &str) -> String {
         self.files_in(&format!("{path}.d")) + &self.settings_in(path)
     }
@@ -137,7 +138,7 @@ impl Checks<'_> {
             (true, false) => "Kubernetes needs these ports here, so stop that program or give it another port",
             (false, _) => "stop that program if this machine is to be a control plane that needs these ports",
         };
-        // A load balancer on the control planes is the usual owner of this port.
+        // This port is usually taken by a load balancer on the control-plane nodes.
         let of_api = if fatal && ports.contains(&needs.api_port) { OTHER_PORT } else { "" };
         if !taken.is_empty() {
             self.find("PortsInUse", fatal, &taken.join(", "), &format!("{fix}{of_api}"));
@@ -155,11 +156,11 @@ impl Checks<'_> {
         let dir = if is_known { self.needs.etcd_dir.trim_end_matches('/') } else { ETCD_DIR };
         let names = |dir: &str| self.host.entries(dir).unwrap_or_default().into_iter();
         let inside: Vec<String> = names(dir).map(|entry| entry.name).filter(|_| !dir.is_empty()).collect();
-        // Without a cluster's settings, say where else etcd has left data.
+        // Without the cluster's settings, also look for etcd data in other directories.
         let tops = names("/").filter(|entry| entry.kind != EntryKind::File && !is_known);
         let elsewhere =
             tops.map(|top| format!("/{}/etcd", top.name)).find(|dir| self.host.exists(&format!("{dir}/member")));
-        // With `member` it is among the leftovers.
+        // A directory that contains `member` is reported as a leftover instead.
         if !inside.is_empty() && !inside.iter().any(|name| name == "member") {
             let names = inside[..inside.len().min(NAMES_MAX)].join(", ");
             let seen = format!("{dir} is not empty, and kubeadm starts no control plane's etcd there: it has {names}");
@@ -179,7 +180,8 @@ impl Checks<'_> {
         }
     }
 
-    /// `(file, name, value)` of each flag that the machine gives its kubelet.
+    /// Returns `(file, name, value)` for each kubelet flag in the machine's unit and environment
+    /// files.
     pub(super) fn kubelet_flags(&self) -> Vec<(String, String, String)> {
         let files = self.drop_ins(KUBELET_UNIT).into_iter();
         let mut flags = Vec::new();
@@ -213,7 +215,7 @@ impl Checks<'_> {
                      {record}"
                 );
                 let fix = "remove it there, or give the node this value in the cluster file";
-                // What a variable or one of systemd's specifiers stands for is not known here.
+                // Variables and systemd specifiers cannot be expanded here.
                 self.find("KubeletFlag", is_known && !value.contains(['$', '%']), &seen, fix);
             }
         }
@@ -274,7 +276,7 @@ impl Checks<'_> {
 
     /// Describes the first disk that is too full for a kubelet with default settings.
     fn disk_pressure(&self) -> Option<String> {
-        // The kubelet's folder may not exist yet. A runtime without its folder is not in use.
+        // The kubelet's directory may not exist yet. A runtime without its directory is not in use.
         let mut in_use = DISKS.into_iter().filter(|(dir, _)| *dir == KUBELET_DIR || self.host.exists(dir));
         in_use.find_map(|(dir, space)| {
             let volume = self.host.volume(dir);

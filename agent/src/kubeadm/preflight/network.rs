@@ -1,5 +1,5 @@
-//! The machine's addresses, routes, name servers and proxies against those of its cluster. These
-//! checks send nothing, and only warn.
+//! Compares the machine's addresses, routes, name servers and proxies with the cluster's settings.
+//! These checks send no packets and only produce warnings.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -8,21 +8,21 @@ use ipnet::{IpNet, Ipv4Net};
 use super::machine::Checks;
 use crate::host::Proxy;
 
-/// How the interfaces of network plugins and of kube-proxy begin.
+/// Name prefixes of the interfaces created by network plugins and kube-proxy.
 const OF_PLUGINS: [&str; 8] = ["cni0", "flannel", "cali", "tunl0", "vxlan.calico", "cilium_", "weave", "kube-"];
-/// Pods get this many name servers at most.
+/// The maximum number of name servers that a Pod receives.
 const NAME_SERVERS_MAX: usize = 3;
-/// kubeadm gives the kubelet this file where systemd-resolved runs.
+/// The resolver file that kubeadm configures for the kubelet when systemd-resolved is running.
 const OF_RESOLVED: &str = "/run/systemd/resolve/resolv.conf";
 
-/// A line of the kernel's table for IPv4.
+/// An entry of the kernel's IPv4 routing table.
 struct Route {
     interface: String,
     to: IpNet,
     has_gateway: bool,
 }
 
-/// The host and the port of `HOST:PORT`, without brackets.
+/// Splits `HOST:PORT` into host and port, removing IPv6 brackets.
 pub(super) fn split(authority: &str) -> Option<(&str, u16)> {
     let (host, port) = authority.rsplit_once(':')?;
     Some((host.trim_matches(['[', ']']), port.parse().ok()?))
@@ -39,7 +39,8 @@ impl Checks<'_> {
         self.proxies();
     }
 
-    /// All but the default routes. A VPN writes its own as two halves.
+    /// Returns the IPv4 routes, excluding default routes and the two `/1` routes with which VPNs
+    /// override them.
     fn routes(&self) -> Vec<Route> {
         let route = |line: &str| {
             let fields: Vec<&str> = line.split_whitespace().collect();
@@ -51,14 +52,14 @@ impl Checks<'_> {
         self.text("/proc/net/route").lines().filter_map(route).collect()
     }
 
-    /// Each subnet of the cluster, with its field in the cluster file.
+    /// Returns the cluster's subnets, each with its field name in the cluster file.
     fn of_cluster(&self) -> Vec<(&'static str, IpNet)> {
         let pods = subnets(&self.needs.pod_subnet).map(|subnet| ("podSubnet", subnet));
         pods.chain(subnets(&self.needs.service_subnet).map(|subnet| ("serviceSubnet", subnet))).collect()
     }
 
     fn subnets(&mut self) {
-        // Calico's routes that drop packets have no interface.
+        // Calico's blackhole routes have no interface.
         let is_left = |route: &Route| OF_PLUGINS.iter().chain(&["*"]).any(|start| route.interface.starts_with(start));
         let (left, routes): (Vec<Route>, Vec<Route>) = self.routes().into_iter().partition(is_left);
         if let Some(Route { interface, to, .. }) = left.iter().find(|route| route.interface != "*") {
@@ -71,7 +72,7 @@ impl Checks<'_> {
             );
         }
         for (field, subnet) in self.of_cluster() {
-            // A route to a whole site does not say that these addresses are in use.
+            // A broader route through a gateway does not mean that these addresses are in use.
             let overlaps =
                 |route: &&Route| subnet.contains(&route.to) || (route.to.contains(&subnet) && !route.has_gateway);
             if let Some(Route { interface, to, .. }) = routes.iter().find(overlaps) {
@@ -118,7 +119,7 @@ impl Checks<'_> {
         self.warn("NameServers", &format!("{file} {problem}"), fix);
     }
 
-    /// The proxy that systemd gives to one of these services.
+    /// Returns the HTTP proxy in the systemd environment of any of `services`.
     pub(super) fn proxy_of(&self, services: &[&str]) -> Option<Proxy> {
         let mut files = vec!["/etc/systemd/system.conf".to_owned()];
         files.extend(self.drop_ins("/etc/systemd/system.conf"));
@@ -133,7 +134,7 @@ impl Checks<'_> {
         text += &named.map(|file| self.settings_in(file.trim_start_matches('-'))).collect::<String>();
         Proxy::of(|name| {
             let (before, value) = text.rsplit_once(&format!("{name}="))?;
-            // Quotes stand around the value, or around name and value.
+            // Quotes may surround the value or the whole assignment.
             let is_quoted = before.ends_with(['"', '\'']) || value.starts_with(['"', '\'']);
             let ends = |letter: char| "\"'\n".contains(letter) || (letter == ' ' && !is_quoted);
             Some(value.strip_prefix(['"', '\'']).unwrap_or(value).split(ends).next()?.to_owned())
@@ -142,7 +143,7 @@ impl Checks<'_> {
 
     fn proxies(&mut self) {
         let endpoint = split(&self.needs.endpoint).map(|(host, port)| (host.to_owned(), port));
-        // Network plugins inherit the runtime's environment, and call the first Service.
+        // Network plugins inherit the runtime's environment and connect to the first Service IP.
         let services = subnets(&self.needs.service_subnet).next();
         let first = services.and_then(|subnet| subnet.hosts().nth(usize::from(subnet.addr().is_ipv6())));
         let (of_endpoint, of_services) = ("the cluster's endpoint", "the API's Service");

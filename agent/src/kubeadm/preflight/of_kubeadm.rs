@@ -1,7 +1,7 @@
-//! kubeadm's own preflight checks, before any secret is on the machine.
+//! Runs kubeadm's own preflight checks before any secret is sent to the machine.
 //!
-//! Every role runs `kubeadm init phase preflight`. The phase of `kubeadm join` needs a token, and
-//! sees neither etcd's data nor a runtime without the CRI. Images are not pulled here.
+//! All roles use `kubeadm init phase preflight`, because the `kubeadm join` phase needs a token and
+//! detects neither etcd data nor a runtime without CRI. No images are pulled.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::host::{Call, Exit, Host};
 use crate::kubeadm::{Cause, Scrubber, diagnose};
 use crate::preflight::{Finding, Preflight, Requirements};
 
-/// The checks take a fifth of a second, or some seconds if the runtime hangs.
+/// The timeout for the checks. They take about 0.2 s, or a few seconds if the runtime hangs.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Checks that `kubeadm join` does not make on a worker.
+/// Checks that `kubeadm join` skips on a worker.
 const OF_CONTROL_PLANES: [&str; 6] = ["NumCPU", "Mem", "KubernetesVersion", "Port-6443", "Port-10257", "Port-10259"];
 /// Checks that apply only to a machine with etcd.
 const OF_ETCD: [&str; 3] = ["Port-2379", "Port-2380", "DirAvailable--var-lib-etcd"];
@@ -26,7 +26,7 @@ const OF_FORWARDING: [&str; 4] = [
     "FileContent--proc-sys-net-bridge-bridge-nf-call-ip6tables",
 ];
 
-/// What to do about a check, by the start of its name.
+/// Remediation hints by check name prefix.
 const ADVICE: [(&str, &str); 11] = [
     ("FileContent--proc-sys-net-bridge", "run `modprobe br_netfilter`, and name it in /etc/modules-load.d"),
     ("FileContent--proc-sys", "set it with `sysctl -w`, and in a file in /etc/sysctl.d"),
@@ -41,12 +41,12 @@ const ADVICE: [(&str, &str); 11] = [
     ("Service-Kubelet", "kubeadm starts the kubelet as the service `kubelet`, which its package brings"),
 ];
 
-/// Runs the checks. Those for which `report` has a finding already are left out.
+/// Runs kubeadm's checks and returns their findings, except those already covered by `report`.
 pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Preflight) -> Vec<Finding> {
     let minor = super::minor(&report.kubeadm_version);
-    // Before 1.22 kubeadm can't be told to leave the images alone.
+    // Before 1.22, kubeadm has no option to skip image pulls.
     let Some(minor) = minor.filter(|minor| *minor >= 22 && !needs.ignores("all")) else { return Vec::new() };
-    // `muster-agent preflight` may run beside the service.
+    // `muster-agent preflight` may run concurrently with the service.
     let path = format!("/run/muster/preflight-{}.yaml", std::process::id());
     let arguments = ["init", "phase", "preflight", "--config", &path].map(str::to_owned).to_vec();
     let call = Call { program: "kubeadm", arguments, stdin: None, limit: LIMIT, stop: CancellationToken::new() };
@@ -66,7 +66,7 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
     if !output.succeeded() && !lines.iter().any(|line| line.contains("[ERROR ")) {
         let found = diagnose(lines.iter().map(String::as_str));
         let last = lines.iter().rfind(|line| !line.is_empty() && !line.starts_with("To see the stack trace"));
-        // The server judges versions, and says better what to do.
+        // The server checks version skew and gives a better hint.
         let fatal = !lines.iter().any(|line| line.contains("this version of kubeadm only supports"));
         let is_known = found.as_ref().is_some_and(|found| found.cause == Cause::ContainerRuntime)
             && report.findings.iter().any(|finding| finding.check.starts_with("ContainerRuntime"));
@@ -83,7 +83,7 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
     findings
 }
 
-/// Whether one of the agent's own findings says the same, with more detail.
+/// Checks whether `report` already has an agent finding that covers kubeadm's `check`.
 fn is_told(check: &str, report: &Preflight) -> bool {
     let holds = |own: &str| report.finding(own).is_some_and(|finding| finding.fatal);
     match check.split('-').next() {
@@ -98,8 +98,8 @@ fn is_told(check: &str, report: &Preflight) -> bool {
     }
 }
 
-/// The finding in a line such as `[ERROR Name]: text`. Of the warnings, only those count that tell
-/// of trouble to come.
+/// Parses a line such as `[ERROR Name]: text` into a finding. Warnings are kept only if they
+/// predict a later failure.
 fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
     let (head, text) = line.trim_start().strip_prefix('[')?.split_once("]: ")?;
     let (level, check) = head.split_once(' ')?;
@@ -109,7 +109,7 @@ fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
         || (needs.role.is_none() && begins(&["NumCPU", "Mem"]));
     let fatal = match level {
         "ERROR" => true,
-        // kubeadm only warns of this, and then waits four minutes for a kubelet.
+        // kubeadm only warns about this, and then waits 4 minutes for the kubelet.
         "WARNING" if is_of_interest && !needs.ignores(check) => text.contains("service does not exist"),
         _ => return None,
     };
@@ -121,7 +121,7 @@ fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
     Some(Finding { check: check.to_owned(), message, fatal })
 }
 
-/// A configuration with the settings that the checks depend on. JSON is YAML too.
+/// Renders a minimal kubeadm configuration for the checks, as JSON (which is valid YAML).
 fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String {
     let mut ignored: Vec<&str> = needs.ignored.iter().map(String::as_str).collect();
     for (is_spared, checks) in [
@@ -133,7 +133,7 @@ fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String
     }
     let api = if minor >= 31 { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };
     let or = |text: &str, usual: &str| Value::from(if text.is_empty() { usual } else { text });
-    // Without an address kubeadm wants a default route, which a worker does not need.
+    // Without an address, kubeadm requires a default route, which a worker does not need.
     let stand_in = if needs.is_control_plane() { "" } else { "192.0.2.1" };
     let socket = if report.cri_socket.is_empty() { "/run/containerd/containerd.sock" } else { &report.cri_socket };
     let init = json!({
@@ -141,7 +141,7 @@ fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String
         "kind": "InitConfiguration",
         "localAPIEndpoint": {"advertiseAddress": or(&needs.api_address, stand_in), "bindPort": needs.api_port},
         "nodeRegistration": {
-            // kubeadm looks the name up only to warn, and that may take many seconds.
+            // kubeadm resolves the name only for a warning, and the lookup can take many seconds.
             "name": "localhost",
             "criSocket": format!("unix://{socket}"),
             "imagePullPolicy": "Never",
@@ -151,7 +151,7 @@ fn configuration(needs: &Requirements, report: &Preflight, minor: u32) -> String
     let cluster = json!({
         "apiVersion": api,
         "kind": "ClusterConfiguration",
-        // Without a version kubeadm asks the internet for one.
+        // Without a version, kubeadm fetches one from the internet.
         "kubernetesVersion": or(&needs.kubernetes_version, &report.kubeadm_version),
         "networking": {"serviceSubnet": needs.service_subnet},
         "etcd": {"local": {"dataDir": needs.etcd_dir}},

@@ -1,5 +1,5 @@
-//! Whether the machine reaches what its join will need: the cluster's endpoint, etcd, and the
-//! registries of its images. All are tried at once, by TCP, and nothing is sent.
+//! Checks that the machine can reach the cluster's endpoint, etcd and the image registries. All
+//! targets are probed concurrently with a TCP connect; no data is sent.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -10,25 +10,27 @@ use tokio::task::JoinSet;
 use super::machine::Checks;
 use super::network::split;
 
-/// For each name and connection. A lost first packet is sent again after one second.
+/// The timeout for each name lookup and connection. It allows one retransmission, which occurs
+/// after 1 s.
 const LIMIT: Duration = Duration::from_secs(2);
-/// How glibc and musl say that a name server has answered, and does not know the name.
+/// Substrings of the glibc and musl errors for a name that definitely does not exist.
 const UNKNOWN_NAME: [&str; 3] = ["not known", "does not resolve", "No address associated"];
-/// The address of every machine behind the NAT adapter of VirtualBox or QEMU.
+/// The guest address that every VirtualBox or QEMU NAT adapter assigns.
 const OF_NAT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
-/// The registry of the sandbox image that containerd and CRI-O have built in.
+/// The registry of the default sandbox image in containerd and CRI-O.
 const USUAL_REGISTRY: &str = "registry.k8s.io";
-/// Where containerd's documentation puts `HOST/hosts.toml`.
+/// The conventional directory for containerd's `HOST/hosts.toml` files.
 const USUAL_HOSTS_DIR: &str = "/etc/containerd/certs.d";
 const UNUSED_MIRROR: &str = "containerd ignores its hosts.toml until the registry's config_path in /etc/containerd/config.toml \
                              is \"/etc/containerd/certs.d\": set that, and restart containerd";
 
-/// `HOST:PORT` that is needed, with the check, what it is, and what to do if it does not answer.
+/// A target to probe: `HOST:PORT`, the check name, a description, and the hint to show if it is
+/// unreachable.
 type Target = (String, &'static str, String, String);
 
-/// Returns the directories in which containerd looks for `HOST/hosts.toml`. A list with colons
-/// names none, because containerd 2.1 ignores it.
+/// Returns the directories in which containerd looks for `HOST/hosts.toml`. A colon-separated list
+/// is not split, because containerd 2.1 ignores it.
 fn hosts_dirs(settings: &str) -> impl Iterator<Item = &str> {
     settings.lines().filter_map(|line| super::system::value_of(line, "config_path"))
 }
@@ -48,7 +50,7 @@ impl Checks<'_> {
         }
         self.endpoint().await;
         let mut tried = tries.join_all().await;
-        // The same state must give the same report.
+        // Sort to keep the report deterministic.
         tried.sort_by(|(_, one), (_, other)| one.cmp(other));
         for (why, (authority, check, what, fix)) in tried {
             if let Some(why) = why {
@@ -57,14 +59,15 @@ impl Checks<'_> {
         }
     }
 
-    /// The addresses of the endpoint; none if they are not known, or not called directly.
+    /// Resolves the cluster's endpoint. Returns no addresses if the lookup fails or the endpoint is
+    /// reached through a proxy.
     async fn look_up_endpoint(&mut self) -> Vec<SocketAddr> {
         let endpoint = &self.needs.endpoint;
-        // A proxy looks the name up and connects by itself.
+        // A proxy does its own name lookup.
         let is_direct = |(host, port): &(&str, u16)| !self.host.proxy().is_some_and(|proxy| proxy.takes(host, *port));
         let Some((host, _)) = split(endpoint).filter(is_direct) else { return Vec::new() };
         let found = muster_dial::resolve(endpoint, LIMIT).await;
-        // An agent in a container has another /etc/hosts than the machine.
+        // A containerised agent has a different /etc/hosts from the host.
         let is_listed = self.settings_in("/etc/hosts").split_whitespace().any(|name| name == host);
         if let (Err(why), false) = (&found, is_listed) {
             let seen = format!("the name of the cluster's endpoint {endpoint} does not resolve here: {why}");
@@ -84,7 +87,7 @@ impl Checks<'_> {
             Stage::Later => {
                 "open this port in the firewalls on the way, and look at the load balancer and the API servers"
             }
-            // The API server will listen there, or a static Pod may bring the address.
+            // The API server will listen there, or a static Pod may provide the address.
             Stage::First if (is_own && port == needs.api_port) || self.static_pods() => return,
             Stage::First => {
                 "kubeadm init needs it, so set up the load balancer or the virtual address first, or correct \
@@ -97,7 +100,8 @@ impl Checks<'_> {
         }
     }
 
-    /// Compares the address that the node takes by its default route with the way to its cluster.
+    /// Warns if the node's default address is a NAT guest address or differs from its source
+    /// address towards the cluster's endpoint.
     fn node_address(&mut self, endpoint: Option<&SocketAddr>) {
         let has_flag = self.kubelet_flags().iter().any(|(_, name, _)| name == "node-ip");
         if self.needs.kubelet_flags.contains_key("node-ip") || (has_flag && !self.needs.is_control_plane()) {
@@ -114,8 +118,8 @@ impl Checks<'_> {
         self.warn("NodeAddress", &format!("the node will have {own}, the address of its default route, {seen}"), fix);
     }
 
-    /// Whether the machine brings static Pods. Checks that of kube-vip, without which the first
-    /// control plane waits for its endpoint in vain.
+    /// Returns whether the machine has any static Pod manifests. Also warns about kube-vip
+    /// misconfigurations that would leave the endpoint unreachable during init.
     fn static_pods(&mut self) -> bool {
         let names = self.host.files(MANIFESTS).unwrap_or_default();
         for file in names.iter().map(|name| format!("{MANIFESTS}/{name}")) {
@@ -138,7 +142,8 @@ impl Checks<'_> {
         !names.is_empty()
     }
 
-    /// The registries of images that the runtime lacks, unless it has a proxy or mirrors.
+    /// Returns the registries to probe for images that the runtime lacks. Skips those reached
+    /// through a proxy or mirror.
     async fn registries(&self) -> Vec<Target> {
         let (needs, settings) = (self.needs, self.runtime_settings());
         if needs.image_repository.is_empty() || self.report.cri_socket.is_empty() {
@@ -160,7 +165,7 @@ impl Checks<'_> {
         let usual = "give the runtime's service HTTPS_PROXY or a mirror, name another registry as kubeadm.cluster.imageRepository, or \
                      load the images beforehand (`ctr -n k8s.io images import`)";
         for (image, fix) in [(of_cluster, usual), (sandbox, of_sandbox)] {
-            // Without a dot or a port, the first part is no host.
+            // Without a dot or a port, the first component is not a host name.
             let Some(host) = image.split('/').next().filter(|host| host.contains(['.', ':'])) else { continue };
             let authority = if split(host).is_some() { host.to_owned() } else { format!("{host}:443") };
             let has_mirror =

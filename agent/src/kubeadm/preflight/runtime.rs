@@ -1,11 +1,11 @@
-//! Which container runtime the kubelet will use, and whether it can.
+//! Detects the container runtime that the kubelet will use, and checks that it serves the CRI.
 
 use super::{first_line, read};
 use crate::host::Host;
 use crate::kubeadm::logs;
 use crate::preflight::{Finding, Preflight, Requirements};
 
-/// Name, program and socket of container runtimes, in kubeadm's order.
+/// The name, binary and socket of each supported container runtime, in kubeadm's order.
 const RUNTIMES: [(&str, &str, &str); 3] = [
     ("containerd", "containerd", "/run/containerd/containerd.sock"),
     ("cri-o", "crio", "/run/crio/crio.sock"),
@@ -14,8 +14,8 @@ const RUNTIMES: [(&str, &str, &str); 3] = [
 
 const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 
-/// The usual sockets at which somebody listens; first those that have the CRI. Docker brings a
-/// containerd without it, which may run beside the runtime for Kubernetes.
+/// Returns the well-known runtime sockets that accept connections, preferring one that serves the
+/// CRI. Docker's containerd has CRI disabled and may run alongside the Kubernetes runtime.
 pub(in crate::kubeadm) async fn answering(host: &dyn Host) -> Vec<&'static str> {
     let mut found = Vec::new();
     for (_, _, socket) in RUNTIMES {
@@ -29,8 +29,8 @@ pub(in crate::kubeadm) async fn answering(host: &dyn Host) -> Vec<&'static str> 
     found
 }
 
-/// Writes the runtime into the report: the one that the cluster file names, or else the first that
-/// answers.
+/// Records the container runtime in `report`: the one named in the cluster file, or else the first
+/// that responds. Returns a finding if it does not serve the CRI.
 pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut Preflight) -> Option<Finding> {
     let socket = match needs.cri_socket.as_str() {
         "" => *answering(host).await.first()?,

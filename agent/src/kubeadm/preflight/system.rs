@@ -1,13 +1,13 @@
-//! Settings of the system and of the container runtime that kubeadm accepts, and with which Pods do
-//! not start, have no network, or are gone after a reboot. These checks only warn.
+//! Checks for OS and container runtime settings that kubeadm accepts but that break Pods,
+//! immediately or after a reboot. These checks only produce warnings.
 
 use super::machine::{Checks, KUBELET_UNIT};
 
 const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
-/// Where network plugins install their programs, and where runtimes look unless told otherwise.
+/// The default directory of CNI plugin binaries.
 const CNI_DIR: &str = "/opt/cni/bin";
 
-/// Services that turn swap on without /etc/fstab, and how each is turned off.
+/// Services that enable swap without `/etc/fstab`, each with the hint for disabling it.
 const SWAP_SERVICES: [(&str, &str); 5] = [
     ("multi-user.target.wants/dphys-swapfile", "`systemctl disable dphys-swapfile`"),
     ("multi-user.target.wants/zramswap", "`systemctl disable zramswap`"),
@@ -15,10 +15,10 @@ const SWAP_SERVICES: [(&str, &str); 5] = [
     ("multi-user.target.wants/nvzramconfig", "`systemctl disable nvzramconfig`"),
     ("sysinit.target.wants/armbian-zram-config", "set SWAP=false in /etc/default/armbian-zram-config"),
 ];
-/// The first of these that exists counts.
+/// The zram-generator configuration files, in order of precedence.
 const ZRAM_FILES: [&str; 2] = ["/etc/systemd/zram-generator.conf", "/usr/lib/systemd/zram-generator.conf"];
 
-/// The value of the first line `key = "value"`, unless it is empty.
+/// Returns the value of the first `key = "value"` line, or `None` if it is missing or empty.
 pub(super) fn value_of<'a>(settings: &'a str, key: &str) -> Option<&'a str> {
     let value = settings.lines().find_map(|line| line.strip_prefix(key)?.trim_start().strip_prefix('='))?;
     value.split_whitespace().next().map(|value| value.trim_matches(['"', '\''])).filter(|value| !value.is_empty())
@@ -41,7 +41,7 @@ impl Checks<'_> {
         }
     }
 
-    /// The services of the runtime that the kubelet will use.
+    /// Returns the systemd service names of the detected container runtime.
     pub(super) fn runtime(&self) -> Vec<&'static str> {
         match self.report.container_runtime.split(' ').next() {
             Some("containerd") => vec!["containerd"],
@@ -50,7 +50,7 @@ impl Checks<'_> {
         }
     }
 
-    /// That runtime's settings, without comments.
+    /// Returns the container runtime's configuration, without comments.
     pub(super) fn runtime_settings(&self) -> String {
         match self.runtime()[..] {
             ["containerd"] => self.files_in("/etc/containerd/conf.d") + &self.settings_in(CONTAINERD_CONFIG),
@@ -81,7 +81,7 @@ impl Checks<'_> {
         }
     }
 
-    /// The mount point and the type of the file system that `path` lies on.
+    /// Returns the mount point and type of the file system that contains `path`.
     fn mount_of(&self, path: &str) -> Option<(String, String)> {
         let mounts = self.text("/proc/mounts");
         let mounts = mounts.lines().filter_map(|line| {
@@ -131,7 +131,7 @@ impl Checks<'_> {
         }
     }
 
-    /// What turns swap on at a boot, and how that is changed.
+    /// Returns the setting that enables swap at boot, if any, and the hint for disabling it.
     pub(super) fn swap_at_boot(&self) -> Option<(String, &'static str)> {
         let fstab = self.settings_in("/etc/fstab");
         let is_swap = |line: &&str| line.split_whitespace().nth(2) == Some("swap") && !line.contains("noauto");
@@ -147,13 +147,13 @@ impl Checks<'_> {
         links.filter(|_| !is_off).find(|(link, _)| self.host.exists(link))
     }
 
-    /// Settings that were changed by hand, and that the next boot takes back.
+    /// Warns about settings that would enable swap or disable IP forwarding at the next boot.
     fn next_boot(&mut self) {
         if let Some((what, fix)) = self.swap_at_boot().filter(|_| self.needs.refuses_swap && !self.report.swap_on) {
             let seen = format!("{what} turns swap on at the next boot, and the kubelet does not start then");
             self.warn("SwapAtBoot", &seen, fix);
         }
-        // The last file counts, and its last line.
+        // The last line of the last file takes precedence.
         let files = self.drop_ins("/etc/sysctl").into_iter().chain(["/etc/sysctl.conf".to_owned()]);
         let mut values = files.filter_map(|file| {
             let settings = self.settings_in(&file);
@@ -199,7 +199,7 @@ impl Checks<'_> {
     fn containerd(&mut self) {
         let (host, settings) = (self.host, self.runtime_settings());
         let restart = |what: &str| format!("{what} in {CONTAINERD_CONFIG}, and restart containerd");
-        // From version 2 on the kubelet asks containerd for its driver.
+        // Since containerd 2, the kubelet gets the cgroup driver from containerd.
         let is_old = self.report.container_runtime.starts_with("containerd 1.");
         let has_systemd = value_of(&settings, "SystemdCgroup") == Some("true");
         if is_old && self.needs.systemd_cgroups && !has_systemd && host.exists("/sys/fs/cgroup/cgroup.controllers") {

@@ -19,7 +19,7 @@ fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)>
 }
 
 #[test]
-fn a_reset_is_not_advised_where_it_would_delete_the_data_of_etcd() {
+fn reset_is_not_suggested_if_etcd_data_exists() {
     let report = Preflight { leftovers: vec!["/var/lib/etcd".into()], ..Preflight::default() };
     for holds_etcd in [false, true] {
         let found = findings(&report, Standing::default(), |_| true, holds_etcd);
@@ -28,7 +28,7 @@ fn a_reset_is_not_advised_where_it_would_delete_the_data_of_etcd() {
 }
 
 #[test]
-fn phases_that_can_be_run_alone_are_those_of_the_list_but_not_their_parts() {
+fn join_phases_parses_only_top_level_phases() {
     let help = |phases: &[&str]| {
         let mut lines = vec!["The \"join\" command executes the following phases:".to_owned(), "```".to_owned()];
         lines.extend(phases.iter().map(|phase| format!("{phase}   Does something")));
@@ -44,12 +44,12 @@ fn phases_that_can_be_run_alone_are_those_of_the_list_but_not_their_parts() {
 }
 
 #[test]
-fn a_good_machine_has_no_findings() {
+fn healthy_machine_has_no_findings() {
     assert_eq!(names(&mk_report()), []);
 }
 
 #[test]
-fn what_is_missing_is_fatal_and_what_kubeadm_may_tolerate_is_not() {
+fn missing_components_are_fatal_but_swap_is_not() {
     let bare = Preflight { swap_on: true, ..Preflight::default() };
     assert_eq!(
         names(&bare),
@@ -58,14 +58,14 @@ fn what_is_missing_is_fatal_and_what_kubeadm_may_tolerate_is_not() {
 }
 
 #[test]
-fn a_program_that_is_there_and_too_slow_is_not_called_missing() {
+fn slow_binary_is_not_reported_as_missing() {
     let slow = Preflight { kubelet_version: String::new(), ..mk_report() };
     let found = findings(&slow, Standing::default(), |_| true, false);
     assert!(matches!(&found[..], [Finding { check, fatal: true, .. }] if check == "VersionUnknown"), "{found:?}");
 }
 
 #[test]
-fn leftovers_are_fatal_unless_they_are_of_this_machines_own_join() {
+fn leftovers_are_fatal_unless_from_own_join() {
     let left = Preflight { leftovers: vec!["/etc/kubernetes/kubelet.conf".to_owned()], ..mk_report() };
     assert_eq!(names(&left), [("Leftovers", true)]);
     let member = Preflight { joined: true, ..left.clone() };

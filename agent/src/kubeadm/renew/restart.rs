@@ -1,9 +1,9 @@
-//! Restarts the programs that do not read their new certificates. etcd and the API server read all
-//! of theirs again by themselves, those of clients too. The controller manager and the scheduler
-//! read their kubeconfigs once.
+//! Restarts the components that do not reload renewed certificates. etcd and the API server reload
+//! all of theirs, including client certificates. The controller manager and the scheduler read
+//! their kubeconfigs only at startup.
 //!
-//! A program is restarted by ending its process. The kubelet starts it again, also while the
-//! cluster's API is away.
+//! A component is restarted by terminating its process. The kubelet then starts it again, even
+//! while the cluster's API is unavailable.
 
 use std::time::Duration;
 
@@ -19,27 +19,27 @@ use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, Pod, SCHEDULER, loo
 use crate::kubeadm::{Cause, Kubeadm};
 use crate::report::{Ended, Progress};
 
-/// The programs that read their kubeconfig only at their start.
+/// The components that read their kubeconfig only at startup.
 const READ_ONCE: [(Pod, &str); 2] = [(CONTROLLER_MANAGER, "controller-manager.conf"), (SCHEDULER, "scheduler.conf")];
-/// The API server is restarted if its loopback certificate ends within this time, in milliseconds.
-/// That is twice the time before its end at which it is due.
+/// The API server is restarted if its loopback certificate expires within this many milliseconds.
+/// This is twice the renewal threshold.
 const LOOPBACK_LEFT_MS: u64 = 180 * DAY_MS;
-/// The polling interval.
+/// The interval between checks on a restarting component.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
-/// How long a program gets to end by itself. An API server waits a minute for its watches.
+/// The grace period before a process is killed. An API server waits 1 minute for its watches.
 const END_LIMIT: Duration = Duration::from_secs(75);
-/// How long the kubelet may take to start a program: it pauses for up to five minutes.
+/// The timeout for the kubelet to restart a component. Its backoff is up to 5 minutes.
 const START_LIMIT: Duration = Duration::from_secs(6 * 60);
-/// A program that has run for this long has read its files and accepted them.
+/// How long a process must stay up before its new files count as accepted.
 const SETTLED: Duration = Duration::from_secs(3);
-/// How long the kubelet and the API server may take to answer.
+/// The timeout for the kubelet and the API server to respond.
 const ANSWER_LIMIT: Duration = Duration::from_secs(2 * 60);
 
-/// How the control plane was before the renewal. Afterwards it must be no worse.
+/// The control plane's health before the renewal, which must not be worse afterwards.
 #[derive(Clone, Copy)]
 pub(super) struct Before {
-    /// A certificate had run out. Then its programs may not stay up until other control planes are
-    /// renewed too, so they are not waited for.
+    /// Whether a certificate had already expired. If so, restarts are not awaited, because
+    /// components may crash until the other control-plane nodes are renewed too.
     had_run_out: bool,
     api_was_ready: bool,
 }
@@ -53,7 +53,7 @@ impl Before {
     }
 }
 
-/// Restarts what runs with a certificate that is replaced, and gives the names.
+/// Restarts the components that still use a replaced certificate, and returns their names.
 pub(super) async fn those_that_need_it(
     kubeadm: &Kubeadm,
     renewed: &[Leaf],
@@ -78,8 +78,8 @@ pub(super) async fn those_that_need_it(
     Ok(restarted)
 }
 
-/// Restarts the program that reads this kubeconfig, if it was started within that time, in
-/// milliseconds since the Unix epoch.
+/// Restarts the component that reads the kubeconfig `file`, if its process started in the range
+/// `within` (Unix milliseconds).
 pub(in crate::kubeadm) async fn if_started(
     kubeadm: &Kubeadm,
     file: &str,
@@ -95,7 +95,8 @@ pub(in crate::kubeadm) async fn if_started(
     Ok(())
 }
 
-/// Whether it ran. One that does not run reads the new files when it starts.
+/// Restarts `pod` if it is running, and returns whether it did. A stopped component reads the new
+/// files when it starts.
 async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &Feed) -> Result<bool, Ended> {
     let (host, name) = (kubeadm.host.as_ref(), pod.name);
     let began = Instant::now();
@@ -126,7 +127,7 @@ async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &
         }
         pause(began, END_LIMIT * 2, job, &format!("{name} does not end")).await?;
     }
-    // The process that runs now, and since when it is seen.
+    // The current PID and when it was first observed.
     let mut seen = (None, Instant::now());
     while !before.had_run_out && (seen.0.is_none() || seen.1.elapsed() < SETTLED) {
         pause(began, START_LIMIT, job, &format!("{name} has not come back: its log is in /var/log/pods")).await?;
@@ -142,7 +143,7 @@ fn pid(host: &dyn Host, pod: Pod) -> Option<i32> {
     pod.process(host).map(|process| process.pid)
 }
 
-/// Waits a moment before the next look. Fails with `problem` once `limit` has passed since `began`.
+/// Sleeps for one polling interval. Fails with `problem` once `limit` has elapsed since `began`.
 async fn pause(began: Instant, limit: Duration, job: &Job, problem: &str) -> Result<(), Ended> {
     if began.elapsed() >= limit {
         return Err(failed(Cause::ControlPlaneUnhealthy, format!("after {} s: {problem}", limit.as_secs())));

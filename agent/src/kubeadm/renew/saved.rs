@@ -1,6 +1,6 @@
-//! The way back from a renewal that stops half-way. kubeadm overwrites its files in place, first
-//! the key and then the certificate. So a kill or a power cut can leave half a file, a pair that
-//! does not match, or a kubeconfig without its second authority.
+//! Backup and rollback for an interrupted certificate renewal. kubeadm overwrites files in place,
+//! first the key and then the certificate. A crash or power loss can leave a truncated file, a
+//! mismatched pair, or a kubeconfig without its second CA.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,15 +10,15 @@ use zeroize::{Zeroize as _, Zeroizing};
 use crate::host::Host;
 use crate::kubeadm::certificates::{LEAVES, Leaf, PKI};
 
-/// All files as they were, in one. It exists only while they are being replaced. `kubeadm reset`
-/// empties its folder, so it never outlives its cluster.
+/// The backup of all files being renewed. It exists only during a renewal. `kubeadm reset` empties
+/// its directory, so it never outlives the cluster.
 pub(in crate::kubeadm) const SAVED: &str = "/etc/kubernetes/pki/muster-before-renewal.json";
 
-/// Contents by path. Keys are among them.
+/// File contents by path, including private keys.
 pub(in crate::kubeadm) struct Files(BTreeMap<String, String>);
 
 impl Files {
-    /// The content of a file; empty if it was not saved.
+    /// Returns the saved content of `path`, or an empty slice if it was not saved.
     pub(super) fn get(&self, path: &str) -> &[u8] {
         self.0.get(path).map_or(&[], String::as_bytes)
     }
@@ -34,7 +34,7 @@ fn paths(leaves: &[Leaf]) -> impl Iterator<Item = String> {
     leaves.iter().flat_map(|leaf| leaf.key_path().into_iter().chain([leaf.path()]))
 }
 
-/// Saves the files of these leaves.
+/// Backs up the certificates and keys of `leaves`.
 pub(super) fn save(host: &dyn Host, leaves: &[Leaf]) -> io::Result<Files> {
     let mut files = Files(BTreeMap::new());
     for path in paths(leaves).filter(|path| host.exists(path)) {
@@ -45,18 +45,18 @@ pub(super) fn save(host: &dyn Host, leaves: &[Leaf]) -> io::Result<Files> {
     Ok(files)
 }
 
-/// The new files count from now on.
+/// Commits the renewal: flushes the new files and deletes the backup.
 pub(super) fn forget(host: &dyn Host) -> io::Result<()> {
     host.synchronise(&["/etc/kubernetes", PKI])?;
     host.remove(SAVED)
 }
 
-/// Undoes a renewal that has not written all its files, if there is one.
+/// Rolls back an incomplete renewal, if there is one.
 pub(in crate::kubeadm) fn put_back(host: &dyn Host) -> io::Result<()> {
     if !host.exists(SAVED) {
         return Ok(());
     }
-    // The parser's error could quote a key.
+    // Discard the parser's error, which could quote a private key.
     let files = serde_json::from_slice(&Zeroizing::new(host.read(SAVED)?)).map(Files);
     let files = files.map_err(|_| io::Error::other(format!("{SAVED} is damaged: remove it")))?;
     for path in paths(&LEAVES).filter(|path| files.0.contains_key(path)) {

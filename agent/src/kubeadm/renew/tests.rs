@@ -1,5 +1,5 @@
-//! Files of a control plane in a folder. What kubeadm and the running programs do with them is
-//! tried on real Kubernetes, by tests/lab/run.sh and tests/lab/renew.sh.
+//! Tests with control-plane files in a temporary directory. tests/lab/run.sh and tests/lab/renew.sh
+//! cover real kubeadm and running components.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use crate::host::{Machine, PodProcess};
 use crate::kubeadm::certificates::{PKI, with_authorities_of};
 use crate::kubeadm::control_plane::loopback;
 
-/// 2001-01-01, in milliseconds since 1970.
+/// 2001-01-01, in Unix milliseconds.
 const MADE_MS: u64 = 978_307_200_000;
 
-/// With an ECDSA key, dated as kubeadm would on that day.
+/// Creates an ECDSA certificate and key, dated as if kubeadm had issued them at `MADE_MS`.
 fn mk_certificate(life_ms: u64) -> String {
     let mut params = rcgen::CertificateParams::default();
     params.not_before = rcgen::date_time_ymd(2001, 1, 1) - Duration::from_millis(BACKDATED_MS);
@@ -33,7 +33,7 @@ fn mk_kubeconfig(authorities: &str, client: &str) -> String {
     )
 }
 
-/// A control plane with certificates of six minutes, whose etcd is external.
+/// Creates a control-plane machine with external etcd and certificates valid for 6 minutes.
 fn mk_machine() -> (TempDir, Arc<Machine>) {
     let root = tempfile::tempdir().unwrap();
     let (machine, leaf) = (Machine::new(root.path().to_owned(), "", String::new()), mk_certificate(6 * 60_000));
@@ -47,7 +47,7 @@ fn mk_machine() -> (TempDir, Arc<Machine>) {
 }
 
 #[test]
-fn files_and_kubeconfigs_are_reported_with_their_life_and_with_who_can_renew_them() {
+fn certificates_are_reported_with_expiry_and_kind() {
     let (_root, machine) = mk_machine();
     let ends = certificates::ends(machine.as_ref());
     let kinds: Vec<_> = ends.iter().map(|end| (end.name.as_str(), end.kind)).collect();
@@ -62,7 +62,7 @@ fn files_and_kubeconfigs_are_reported_with_their_life_and_with_who_can_renew_the
 }
 
 #[test]
-fn kubeadm_is_told_what_the_cluster_file_says_or_else_what_the_machine_has() {
+fn renewal_config_prefers_cluster_settings_over_current_certificate() {
     let (_root, machine) = mk_machine();
     let told = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
     let file = RenewalSettings { key_algorithm: Some(KeyAlgorithm::Rsa4096), life_ms: Some(DAY_MS) };
@@ -77,7 +77,7 @@ fn kubeadm_is_told_what_the_cluster_file_says_or_else_what_the_machine_has() {
 }
 
 #[test]
-fn a_kubeconfig_keeps_its_second_authority() {
+fn renewed_kubeconfig_keeps_second_ca() {
     let [first, second, third, leaf] = [(); 4].map(|()| mk_certificate(DAY_MS));
     let both = format!("{first}{second}");
     let kept = |before: &str, written: &str| {
@@ -90,7 +90,7 @@ fn a_kubeconfig_keeps_its_second_authority() {
 }
 
 #[tokio::test]
-async fn an_agent_that_starts_undoes_a_renewal_that_was_cut_off_and_no_other() {
+async fn agent_startup_rolls_back_only_incomplete_renewal() {
     let (_root, machine) = mk_machine();
     let (host, key) = (machine.as_ref(), format!("{PKI}/apiserver.key"));
     let before = (certificates::ends(host), host.read(&key).unwrap());
@@ -108,7 +108,7 @@ async fn an_agent_that_starts_undoes_a_renewal_that_was_cut_off_and_no_other() {
 }
 
 #[tokio::test]
-async fn the_certificate_of_a_kubelet_becomes_a_link_and_is_reported_once_it_has_run_out() {
+async fn kubelet_certificate_becomes_symlink_and_is_reported_when_expired() {
     let (root, machine) = mk_machine();
     let kubeadm = Kubeadm::new(machine.clone());
     machine.lay("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
@@ -125,7 +125,7 @@ async fn the_certificate_of_a_kubelet_becomes_a_link_and_is_reported_once_it_has
 }
 
 #[test]
-fn the_loopback_certificate_ends_one_year_after_the_start_of_an_old_api_server_and_three_of_a_new() {
+fn loopback_certificate_lifetime_depends_on_api_server_version() {
     let (_root, machine) = mk_machine();
     let process = PodProcess { program: "kube-apiserver", pid: 2, started_ms: MADE_MS + 5_000 };
     for (image, years) in [("kube-apiserver:v1.32.9", 1), ("kube-apiserver:v1.33.4", 3), ("own@sha256:0", 1)] {

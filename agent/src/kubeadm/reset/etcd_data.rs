@@ -1,8 +1,8 @@
-//! Disposes of etcd's data during a reset, in an order that survives a crash at any point.
+//! Removes or backs up etcd's data during a reset, in a crash-safe order.
 //!
-//! `kubeadm reset` deletes the credentials that the guard needs. So the data is first renamed
-//! inside its own directory, which is atomic: a later run then finds no member, and finishes the
-//! job.
+//! `kubeadm reset` deletes the credentials that the reset guard needs. The data is therefore first
+//! renamed atomically within its directory. After a crash, the next run finds no member and
+//! completes the reset.
 
 use std::io;
 
@@ -10,12 +10,12 @@ use super::guard::ResetProof;
 use crate::host::{EntryKind, Host};
 use crate::kubeadm::membership::{LocalMember, MANIFEST};
 
-/// Holds the data that a reset has moved aside, and `audit.log`.
+/// The directory for etcd data that a reset has moved aside, and for `audit.log`.
 pub(super) const BACKUP_DIR: &str = "/var/lib/muster-etcd-backup";
 /// The prefix of a renamed `member` directory. The time in Unix milliseconds follows.
 const DETACHED: &str = "member-";
 
-/// Renames the data and removes the manifest, so that etcd does not start again.
+/// Renames etcd's `member` directories and deletes its manifest, so that etcd does not restart.
 pub(super) fn detach(host: &dyn Host, local: &LocalMember, _: &ResetProof) -> io::Result<()> {
     for dir in &local.data_dirs {
         let member = format!("{dir}/member");
@@ -54,7 +54,7 @@ pub(super) fn dispose(host: &dyn Host, local: &LocalMember, proof: &ResetProof) 
     Ok(backups)
 }
 
-/// Appends a user's confirmation to the audit log. It is durable when this returns.
+/// Durably records in the audit log that `user` forced a reset.
 pub(super) fn audit(host: &dyn Host, user: &str) -> io::Result<()> {
     let path = format!("{BACKUP_DIR}/audit.log");
     let mut log = if host.exists(&path) { host.read(&path)? } else { Vec::new() };

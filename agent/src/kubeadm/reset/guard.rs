@@ -1,9 +1,9 @@
 //! Decides whether a machine may be reset. A reset needs a [`ResetProof`], and only this module can
 //! construct one.
 //!
-//! `kubeadm reset` is no guard: it removes the etcd member only if it can read the Node object, and
-//! deletes the data either way (kubeadm `cmd/phases/reset/removeetcdmember.go`). In a cluster of
-//! two members that loses quorum permanently.
+//! `kubeadm reset` alone is unsafe: it removes the etcd member only if it can read the Node object,
+//! but deletes the data either way (kubeadm `cmd/phases/reset/removeetcdmember.go`). A two-member
+//! cluster would lose quorum permanently.
 
 use std::time::Duration;
 
@@ -15,12 +15,12 @@ use crate::kubeadm::Kubeadm;
 use crate::kubeadm::membership::{LocalMember, MembershipError};
 use crate::phase::Mode;
 
-/// How long to retry. etcd rejects membership changes for 5 s after a member has connected, and
-/// during an election.
+/// How long to retry the safety check. etcd rejects membership changes for 5 s after a member has
+/// connected, and during an election.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Evidence that resetting this machine does not take a voter away from etcd.
+/// Proof that resetting this machine does not destroy a voting etcd member.
 #[derive(Debug)]
 pub(super) struct ResetProof(Grounds);
 
@@ -32,23 +32,24 @@ enum Grounds {
     NotAMember,
     /// `kubeadm init` did not complete, so no other node or user has credentials for this cluster.
     NeverServed,
-    /// This user accepted the consequences.
+    /// The named user forced the reset.
     Confirmed(String),
 }
 
 impl ResetProof {
-    /// Whether etcd's data may be deleted, because the cluster has it. Otherwise it is moved aside.
+    /// Returns whether etcd's data can be deleted because other members have a copy. Otherwise it
+    /// must be backed up.
     pub(super) const fn data_is_replicated(&self) -> bool {
         matches!(self.0, Grounds::NotAMember)
     }
 
-    /// Returns the user whose confirmation this is.
+    /// Returns the user who forced the reset, if any.
     pub(super) fn confirmed_by(&self) -> Option<&str> {
         if let Grounds::Confirmed(user) = &self.0 { Some(user) } else { None }
     }
 }
 
-/// Why a reset is not known to be safe.
+/// The reason why a reset could not be proven safe.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unproven {
     #[error("kubeadm is still running, and may promote this machine's etcd member")]
@@ -62,7 +63,7 @@ pub(super) enum Unproven {
 }
 
 impl Unproven {
-    /// Returns what a user should do. It never suggests force where that would lose quorum.
+    /// Returns the remediation hint. It never suggests `--force` where that would lose quorum.
     pub(super) const fn advice(&self) -> &'static str {
         match self {
             Self::KubeadmRunning => "Retry when it has exited",
@@ -82,8 +83,9 @@ impl Unproven {
 }
 
 impl Kubeadm {
-    /// Removes this machine's etcd member, if it has one, and returns the proof that it is gone.
-    /// The argument of a [`JobKind::Reset`] names a user who accepts a reset without that.
+    /// Removes this machine's etcd member, if any, and returns proof that a reset is safe. If the
+    /// argument of a [`JobKind::Reset`] job names a user, the reset is forced even if the removal
+    /// fails.
     pub(super) async fn prove_reset_safe(&self, job: &Job, feed: &Feed) -> Result<ResetProof, Unproven> {
         if cfg!(feature = "planted-bug-no-reset-guard") {
             return Ok(ResetProof(Grounds::NotAMember));
@@ -106,7 +108,7 @@ impl Kubeadm {
     }
 
     async fn find_grounds(&self, job: &Job, feed: &Feed) -> Result<Grounds, Unproven> {
-        // The preflight checks run kubeadm too, harmlessly.
+        // Wait for preflight, which also runs kubeadm, but harmlessly.
         let _no_checks = self.checking.lock().await;
         if self.host.is_running("kubeadm") {
             return Err(Unproven::KubeadmRunning);
@@ -115,28 +117,31 @@ impl Kubeadm {
         if !local.exists() {
             return Ok(Grounds::NoEtcd);
         }
-        // A fresh init began on a clean machine and has just failed. One that was interrupted may
-        // have completed long ago, unless etcd never started.
+        // A fresh init started on a clean machine and has just failed. An interrupted one may have
+        // completed long ago, unless etcd never started.
         if job.kind == JobKind::Init && (job.mode == Mode::Fresh || !local.has_data) {
             return Ok(Grounds::NeverServed);
         }
         self.leave_etcd(&local, feed).await.map(|()| Grounds::NotAMember)
     }
 
-    /// Removes a learner too: a promotion that kubeadm requested before it exited may still commit.
-    /// etcd itself rejects a removal that would lose quorum (`--strict-reconfig-check`).
+    /// Removes this machine's member from etcd and verifies that it is gone.
+    ///
+    /// A learner is removed too, because a promotion that kubeadm requested before exiting may
+    /// still commit. etcd itself rejects a removal that would lose quorum
+    /// (`--strict-reconfig-check`).
     async fn leave_etcd(&self, local: &LocalMember, feed: &Feed) -> Result<(), Unproven> {
         let listing = self.list_through_peer(local).await?;
         if let Some(member) = listing.own {
             feed.line(format!("removing etcd member {} through {}", member.id, listing.endpoint));
-            // A timeout may hide a success, and a success is no proof: only the next list counts.
+            // A timed-out removal may have succeeded, so rely only on the next member list.
             let removed = self.host.remove_etcd_member(&listing.endpoint, &member.id).await;
             if self.list_through_peer(local).await?.own.is_some() {
                 let cause = removed.map_or_else(|error| error.to_string(), |()| "it is still listed".to_owned());
                 return Err(Unproven::NotRemoved { id: member.id, cause });
             }
         }
-        // After a restore, members of the old cluster keep a quorum of their own.
+        // After a restore, members of the old cluster keep their own quorum.
         if self.local_voter().await.is_some() { Err(Unproven::SeparateQuorum) } else { Ok(()) }
     }
 }

@@ -22,7 +22,7 @@ async fn error(kubeadm: &Kubeadm, target: TunnelTarget) -> String {
 }
 
 #[test]
-fn the_api_server_is_dialled_where_it_listens() {
+fn api_server_address_follows_bind_address_and_port() {
     let (kubeadm, _root) = machine();
     for (server, expected) in
         [("https://127.0.0.2:8443", Some("127.0.0.2:8443")), ("https://192.0.2.9:6443", None), ("https://lb", None)]
@@ -43,7 +43,7 @@ fn the_api_server_is_dialled_where_it_listens() {
 }
 
 #[test]
-fn etcd_is_dialled_on_loopback_if_it_listens_there() {
+fn etcd_address_prefers_loopback_listener() {
     let (kubeadm, _root) = machine();
     assert_eq!(etcd_address(kubeadm.host.as_ref()), "127.0.0.1:2379");
     for (urls, expected) in [
@@ -58,7 +58,7 @@ fn etcd_is_dialled_on_loopback_if_it_listens_there() {
 }
 
 #[tokio::test]
-async fn the_endpoint_is_the_server_of_admin_conf() {
+async fn endpoint_address_comes_from_admin_conf() {
     let (kubeadm, _root) = machine();
     assert!(error(&kubeadm, TunnelTarget::Endpoint).await.contains("cannot read /etc/kubernetes/admin.conf"));
     for (server, expected) in [("https://k8s.prod", "k8s.prod:443"), ("https://[fd00::1]:6443/", "[fd00::1]:6443")] {
@@ -71,7 +71,7 @@ async fn the_endpoint_is_the_server_of_admin_conf() {
 }
 
 #[tokio::test]
-async fn a_failed_connection_names_its_cause() {
+async fn connection_error_explains_outage() {
     let (kubeadm, root) = machine();
     let cause = async || error(&kubeadm, TunnelTarget::ApiServer).await;
     assert_eq!(cause().await, format!("kube-apiserver is not running: its manifest {} is missing", API.manifest()));

@@ -1,7 +1,8 @@
-//! The jobs `upgrade-control-plane` and `upgrade-etcd`.
+//! The `upgrade-control-plane` and `upgrade-etcd` jobs.
 //!
-//! The agent exchanges all manifests at once. `kubeadm upgrade` runs after that and has the last
-//! word: it passes over a manifest that is as it would write it, and exchanges one that is not.
+//! The agent replaces all static Pod manifests at once. `kubeadm upgrade` runs afterwards and
+//! remains authoritative: it skips manifests that match what it would write, and replaces the
+//! others.
 
 use muster_cluster::certificates::RenewalSettings;
 use muster_cluster::release::Numbers;
@@ -19,22 +20,25 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, ETCD, PODS, Pod};
 use crate::report::{Ended, Seen};
 
-/// A program that has run for this long has read its flags and accepted them, in milliseconds.
+/// How long a process must stay up before its flags count as accepted, in milliseconds.
 const SETTLED_MS: u64 = 3_000;
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-/// The bindings that `kubeadm upgrade apply` recreates: their collections below [`RBAC`], and names.
+/// The RBAC bindings that `kubeadm upgrade apply` recreates, as collection path under [`RBAC`] and
+/// name.
 const BINDINGS: [(&str, &str); 3] = [
     ("clusterrolebindings", APPROVES_TOKENS),
     ("clusterrolebindings", APPROVES_RENEWALS),
     ("namespaces/kube-public/rolebindings", OPENS_CLUSTER_INFO),
 ];
-/// etcd's new manifest, for when the old etcd turns out to refuse the data.
+/// A copy of etcd's new manifest, used if the old etcd version cannot read the data after a
+/// rollback.
 const NEW_ETCD: &str = "/var/lib/muster-upgrade/etcd.yaml";
-/// The note with those of them that the cluster did not have.
+/// The name of the checkpoint that lists the [`BINDINGS`] absent before the upgrade.
 const ABSENT: &str = "absent";
 
 impl Upgrade<'_> {
-    /// Gives etcd's manifest another tag. Within one minor version of etcd its flags stay the same.
+    /// Upgrades etcd to another patch release by changing the image tag in its manifest. Flags do
+    /// not change within a minor version.
     pub(super) async fn upgrade_etcd(&self) -> Result<Seen, Ended> {
         self.settle().await?;
         let (Some(now), Some(next)) = (render::present_image(self.host, ETCD), self.image_of_etcd_step()) else {
@@ -77,7 +81,7 @@ impl Upgrade<'_> {
             if self.target.first {
                 self.check_cluster(&left_out).await?;
             }
-            // kubeadm renews them only for a manifest that it exchanges itself.
+            // kubeadm renews certificates only for manifests that it replaces itself.
             self.phase("certificates");
             Box::pin(self.kubeadm.renew_leaves(RenewalSettings::default(), self.job, self.feed)).await?;
         }
@@ -91,10 +95,11 @@ impl Upgrade<'_> {
         Ok(done(format!("the control plane runs {version}")))
     }
 
-    /// The checks of `kubeadm upgrade` that say nothing here. Images are there already.
+    /// Returns the preflight checks that `kubeadm upgrade` should ignore. These include
+    /// `ImagePull`, because the images are already fetched.
     fn ignored_checks(&self, left_out: &[Addon]) -> Vec<&str> {
         let mut checks: Vec<&str> = self.target.ignored_checks.iter().map(String::as_str).collect();
-        // kubeadm refuses another name beside this one.
+        // kubeadm rejects other names combined with `all`.
         if checks.iter().any(|check| check.eq_ignore_ascii_case("all")) {
             return vec!["all"];
         }
@@ -105,9 +110,10 @@ impl Upgrade<'_> {
         checks
     }
 
-    /// Has kubeadm judge the cluster and the step between the versions, while nothing has changed.
-    /// Its Job gets 15 s. A controller manager that has lost its lease in the restart of etcd needs
-    /// longer to take it again, so that check is repeated.
+    /// Runs kubeadm's cluster health and version skew checks before anything is changed.
+    ///
+    /// Retries the `CreateJob` check. Its timeout is 15 s, and a controller manager that lost its
+    /// lease during an etcd restart needs longer to reacquire it.
     async fn check_cluster(&self, left_out: &[Addon]) -> Result<(), Ended> {
         let began = Instant::now();
         loop {
@@ -138,7 +144,8 @@ impl Upgrade<'_> {
         checked.map(drop).map_err(|ended| reworded(ended, |why| format!("kubeadm refuses the upgrade: {why}")))
     }
 
-    /// Writes the manifests, and restarts their Pods together.
+    /// Replaces the manifests and restarts their Pods together, rolling back if they do not become
+    /// healthy.
     async fn exchange(&self, manifests: &[Manifest]) -> Result<(), Ended> {
         let pods: Vec<Pod> = manifests.iter().map(|(pod, _)| *pod).collect();
         if pods.is_empty() {
@@ -162,9 +169,11 @@ impl Upgrade<'_> {
         self.restart(&pods, async { manifests.iter().try_for_each(write) }).await
     }
 
-    /// Ends an exchange that has begun, in this run or an earlier one: its Pods become healthy, or
-    /// get their old manifests back. etcd may have changed its data for the new version. So it
-    /// keeps the new manifest if it works, and gets it again if the old one does not work either.
+    /// Completes a pending manifest replacement, possibly from an earlier run: waits for the Pods
+    /// to become healthy, or restores the old manifests.
+    ///
+    /// etcd may already have migrated its data. It therefore keeps its new manifest if it works,
+    /// and gets it back if the old one fails too.
     async fn settle(&self) -> Result<(), Ended> {
         if !self.host.exists(OLD_MANIFESTS) {
             return Ok(());
@@ -200,8 +209,8 @@ impl Upgrade<'_> {
         }))
     }
 
-    /// What keeps this control plane from being healthy. The Pods' own Ready condition comes 10 to
-    /// 20 s later, with their first probe.
+    /// Returns the reason why this control plane is unhealthy, if any. Checks directly, because the
+    /// Pods' Ready condition lags by 10 to 20 s.
     async fn trouble(&self) -> Option<String> {
         for pod in PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())) {
             if pod.process(self.host).is_none_or(|process| process.started_ms + SETTLED_MS > self.host.unix_ms()) {
@@ -226,8 +235,8 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// kubeadm reads the API servers' images from the cluster, and upgrades the add-ons when all
-    /// are like its own. So the cluster has to show the new ones first.
+    /// Waits until this node's mirror Pods show the new images. kubeadm reads the API servers'
+    /// images from the cluster, and upgrades the add-ons only when all of them match.
     async fn await_mirror_pods(&self) -> Result<(), Ended> {
         let images: Vec<String> = PODS.into_iter().filter_map(|pod| render::present_image(self.host, pod)).collect();
         let began = Instant::now();
@@ -236,7 +245,7 @@ impl Upgrade<'_> {
             let own = items(&pods["items"]).iter().filter(|pod| pod["spec"]["nodeName"] == self.job.node_name);
             let shown: Vec<String> =
                 own.flat_map(|pod| items(&pod["spec"]["containers"])).map(|it| api::text(&it["image"])).collect();
-            // An admission webhook may have given the mirror Pod another registry.
+            // An admission webhook may have changed the mirror Pod's registry.
             let last = |image: &str| image.rsplit('/').next().unwrap_or_default().to_owned();
             let Some(image) = images.iter().find(|image| !shown.iter().any(|it| last(it) == last(image))) else {
                 return Ok(());
@@ -246,19 +255,19 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Runs `kubeadm upgrade` for all that is left: the cluster's configuration and rights, the
-    /// kubelet's settings, and on the last control plane the add-ons.
+    /// Runs `kubeadm upgrade` for the remaining work: cluster configuration, RBAC, kubelet
+    /// configuration and, on the last control-plane node, the add-ons.
     async fn let_kubeadm_finish(&self, with_etcd: bool, left_out: &[Addon]) -> Result<(), Ended> {
         let mut words = if self.target.first { vec!["apply", &self.target.version, "--yes"] } else { vec!["node"] };
         let phases = self.phases(words[0]).await;
         let has = |name: &str| phases.iter().any(|phase| phase == name);
         let mut skipped: Vec<String> = has("preflight").then(|| "preflight".to_owned()).into_iter().collect();
-        // A kubeadm without this phase passes over an add-on that is not there.
+        // A kubeadm without this phase skips add-ons that are not installed.
         if has("addon") {
             skipped.extend(left_out.iter().map(|addon| format!("addon/{}", addon.name())));
         }
         let mut ignored = self.ignored_checks(left_out);
-        // Its Job may wait longer for a new controller manager than kubeadm waits for the Job.
+        // A new controller manager may take longer to start the check's Job than kubeadm waits.
         ignored.extend((ignored != ["all"]).then_some("CreateJob"));
         let ignored = format!("--ignore-preflight-errors={}", ignored.join(","));
         let etcd = format!("--etcd-upgrade={with_etcd}");

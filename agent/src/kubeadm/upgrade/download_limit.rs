@@ -1,6 +1,6 @@
-//! Limits a download. Its digest is known only at its end, and until then the file server could
-//! fill the disks of all machines, etcd's included. The file is polled because wget and cp have no
-//! size limit, and that of curl before 8.4 trusts the announced size.
+//! Enforces size limits on downloads. A digest can be verified only at the end, so a faulty file
+//! server could otherwise fill every machine's disk, including etcd's. The file size is polled
+//! because wget and cp have no size limit, and curl before 8.4 trusts the announced size.
 
 use std::time::Duration;
 
@@ -12,18 +12,18 @@ use crate::kubeadm::Cause;
 use crate::report::Ended;
 
 const MIB: u64 = 1024 * 1024;
-/// The largest program. A kubelet has about 100 MiB.
+/// The maximum size of a binary. A kubelet is about 100 MiB.
 pub(super) const PROGRAM_BYTES_MAX: u64 = 512 * MIB;
-/// The largest image archive. All images of a release have less than 1 GiB together.
+/// The maximum size of an image archive. All images of a release total less than 1 GiB.
 pub(super) const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
-/// A download leaves a tenth of the disk free, below which the kubelet evicts Pods by default. On
-/// a large disk it leaves this much, which is twice etcd's default quota.
+/// The cap on the free space that a download must leave: twice etcd's default quota. On smaller
+/// disks it must leave 10%, the kubelet's default eviction threshold.
 const KEEP_FREE_BYTES_MAX: u64 = 4096 * MIB;
-/// A fast network delivers some tens of MiB in this time.
+/// The interval between size checks. A fast network delivers tens of MiB in this time.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Runs `download`, which writes the file `path`, and drops it when the file exceeds `bytes_max`
-/// or its disk runs low. The caller removes the file.
+/// Runs `download`, which writes the file `path`, and cancels it if the file exceeds `bytes_max` or
+/// the disk runs low. The caller must delete the file.
 pub(super) async fn limited<T>(
     host: &dyn Host,
     path: &str,
@@ -62,7 +62,7 @@ mod tests {
 
     #[tokio::test]
     #[ignore = "e2e: needs curl"]
-    async fn a_real_curl_is_killed_when_a_server_sends_without_end() {
+    async fn endless_download_kills_real_curl() {
         let (host, dir) = (Machine::new("/".into(), "", String::new()), tempfile::tempdir().unwrap());
         assert!(host.has_program("curl"), "curl is not installed");
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

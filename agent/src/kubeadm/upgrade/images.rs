@@ -1,5 +1,5 @@
-//! The images of the next version: from archives that an operator named, or else pulled by the
-//! container runtime, with its own mirrors.
+//! Fetches the target version's images, from user-provided archives or else through the container
+//! runtime and its mirrors.
 
 use muster_cluster::upkeep::Addon;
 use serde_json::Value;
@@ -15,12 +15,12 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::ETCD;
 use crate::report::Ended;
 
-/// Images that a worker needs, by a part of their names.
+/// Name substrings of the images that a worker needs.
 const OF_WORKERS: [&str; 2] = ["/pause:", "/kube-proxy"];
 
 impl Upgrade<'_> {
-    /// The add-ons that the cluster does not have. kubeadm would install them. A worker may not ask
-    /// for them, and looks whether it has run kube-proxy.
+    /// Returns the add-ons that the cluster does not use, which kubeadm would otherwise install. A
+    /// worker lacks permission to query them, and checks its Pod log directories instead.
     pub(super) async fn left_out(&self) -> Result<Vec<Addon>, Ended> {
         let found = if self.target.control_plane {
             let mut found = Vec::new();
@@ -38,7 +38,8 @@ impl Upgrade<'_> {
         Ok([Addon::Proxy, Addon::Dns].into_iter().filter(|addon| !is_there(addon)).collect())
     }
 
-    /// The images that this machine needs in the next version, as its kubeadm names them.
+    /// Returns the images that this machine needs for the target version, as listed by that
+    /// version's kubeadm.
     pub(super) async fn images_of_target(&self, cluster: &Value, left_out: &[Addon]) -> Result<Vec<String>, Ended> {
         self.write_config(cluster)?;
         let mut images = self.run(self.next(KUBEADM).await, &["config", "images", "list", "--config", CONFIG]).await?;
@@ -49,14 +50,15 @@ impl Upgrade<'_> {
         Ok(images)
     }
 
-    /// The image that `upgrade-etcd` gives the own member, if there is that step and such a member.
+    /// Returns the image for the `upgrade-etcd` step, or `None` if there is no such step or no
+    /// local etcd member.
     pub(super) fn image_of_etcd_step(&self) -> Option<String> {
         let (present, tag) = (render::present_image(self.host, ETCD)?, &self.target.etcd_tag);
         (!tag.is_empty()).then(|| format!("{}:{tag}", render::name_and_tag(&present).0))
     }
 
-    /// Sees to it that the runtime has these images. Each job looks again, because the kubelet
-    /// deletes unused images when its disk fills.
+    /// Ensures that the runtime has `images`. Every job checks again, because the kubelet deletes
+    /// unused images under disk pressure.
     pub(super) async fn get_images(&self, images: &[String]) -> Result<(), Ended> {
         let pulls = self.kubeadm.image_pulls().await;
         pulls.begin(|image| images.iter().any(|needed| needed == image), self.feed).await;
@@ -107,7 +109,7 @@ impl Upgrade<'_> {
         Ok(missing)
     }
 
-    /// The CRI has no call for this, so each runtime's own program does it.
+    /// Imports an image archive with the runtime's own CLI, because the CRI has no import call.
     async fn import(&self, socket: &str, path: &str) -> Result<Vec<String>, Ended> {
         match socket.rsplit('/').next() {
             Some("crio.sock") => self.run("podman", &["load", "--input", path]).await,

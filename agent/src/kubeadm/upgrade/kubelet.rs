@@ -1,4 +1,4 @@
-//! The job `upgrade-kubelet`, and the checks that the next kubelet will start.
+//! The `upgrade-kubelet` job, and the checks that the new kubelet will start.
 
 use std::time::Duration;
 
@@ -15,20 +15,21 @@ use crate::kubeadm::changes::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::{PODS, Pod};
 use crate::report::{Ended, NodeObservation, Seen};
 
-/// The kubelet of before, for the way back.
+/// A copy of the previous kubelet binary, for rollback.
 const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
-/// The note with the static Pods that are ended with the kubelet. From then on there is a way back.
+/// The name of the checkpoint that lists the static Pods stopped with the kubelet. Rollback is
+/// possible once it exists.
 const PODS_ENDED: &str = "pods";
-/// The files from which kubeadm's unit gives the kubelet flags.
+/// The environment files from which kubeadm's systemd unit reads kubelet flags.
 const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
-/// The flag that kubeadm takes out of its own file when the kubelet no longer knows it.
+/// A removed kubelet flag that kubeadm itself deletes from its flags file.
 const REMOVED_BY_KUBEADM: &str = "--pod-infra-container-image";
-/// From this version on a kubelet does not start with cgroup v1, unless its settings allow that.
+/// The first minor version whose kubelet refuses cgroup v1 by default.
 const REFUSES_CGROUP_V1: u32 = 35;
-/// How long a new kubelet that runs already may take to say its version.
+/// The timeout for an already running new kubelet to report its version.
 const REPORT_LIMIT: Duration = Duration::from_secs(20);
 
-/// The names of the flags in a file of variables.
+/// Returns the flag names in an environment file.
 fn flags(text: &str) -> impl Iterator<Item = &str> {
     let words = text
         .lines()
@@ -38,13 +39,14 @@ fn flags(text: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Upgrade<'_> {
-    /// Fails if the next kubelet would not start on this machine.
+    /// Checks that the target version's kubelet supports this machine's flags and cgroup version.
     pub(super) async fn check_kubelet(&self) -> Result<(), Ended> {
         let (next, version) = (self.next(KUBELET).await, &self.target.version);
         for file in FLAG_FILES {
             let text = notes::read(self.host, file);
             for flag in flags(&text).filter(|flag| (file, *flag) != (KUBELET_FLAGS, REMOVED_BY_KUBEADM)) {
-                // It reads its flags, and then prints its help and ends. Its help hides some.
+                // The kubelet parses its flags before printing help. The help text omits hidden
+                // flags.
                 match self.run(next, &["--help", &format!("{flag}=true")]).await {
                     Err(Ended::Failed(failure)) if failure.message.contains("unknown flag") => {
                         let message = format!("the kubelet of {version} does not know {flag}: take it out of {file}");
@@ -68,7 +70,8 @@ impl Upgrade<'_> {
     }
 
     pub(super) async fn upgrade_kubelet(&self) -> Result<Seen, Ended> {
-        // An earlier run was cut off before it could go back. The API may be away until then.
+        // An earlier run was interrupted before it could roll back. The API may be down until it
+        // does.
         if self.noted(PODS_ENDED).is_some() && self.await_process().await.is_err() {
             self.go_back().await?;
         }
@@ -90,7 +93,8 @@ impl Upgrade<'_> {
             let state = if self.go_back().await.is_ok() { "runs again" } else { "does not run either" };
             return Err(reworded(ended, |why| format!("the kubelet of before {state}; {why}")));
         }
-        // Only now, because a package manager may wait for minutes, and may restart the kubelet.
+        // Install packages last: a package manager may block for minutes, and may restart the
+        // kubelet.
         let package = self.noted(PODS_ENDED).map(|_| KUBELET);
         self.install_packages(package.as_slice()).await?;
         self.await_process().await?;
@@ -104,7 +108,7 @@ impl Upgrade<'_> {
         Ok(Seen { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
     }
 
-    /// Restarts the kubelet, with the staged program unless somebody has installed it already.
+    /// Restarts the kubelet, first replacing its binary with the staged one unless `is_installed`.
     async fn exchange_kubelet(&self, is_installed: bool) -> Result<(), Ended> {
         let pods = self.pods_that_it_restarts().await?;
         if !pods.is_empty() {
@@ -120,15 +124,16 @@ impl Upgrade<'_> {
         self.restart(&pods, self.replace(KUBELET, KUBELET.staged)).await
     }
 
-    /// All that `kubeadm upgrade node` does for the kubelet.
+    /// Runs only the kubelet phases of `kubeadm upgrade node`.
     async fn write_kubelet_settings(&self) -> Result<(), Ended> {
         let mut skipped = self.phases("node").await;
         skipped.retain(|phase| ["preflight", "control-plane", "addon"].contains(&phase.as_str()));
         self.kubeadm_upgrade(&["node"], &skipped).await
     }
 
-    /// A kubelet knows a static Pod by a hash of its own form of it, and that form grows with each
-    /// minor version. So the next one starts all of them again, beside those that still run.
+    /// Returns the static Pods that the new kubelet would restart. A kubelet identifies a static
+    /// Pod by a hash that changes with each minor version, so it would start duplicates next to the
+    /// running ones.
     async fn pods_that_it_restarts(&self) -> Result<Vec<Pod>, Ended> {
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())).collect();
         if pods.is_empty() {
@@ -147,13 +152,13 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// Waits until the kubelet runs and has told the cluster its version.
+    /// Waits until the kubelet is running and its Node reports the target version.
     async fn await_start(&self) -> Result<(), Ended> {
         self.await_process().await?;
         self.await_node(false, BACK_LIMIT).await.map(drop)
     }
 
-    /// Waits until the own Node says the next version, and with `ready` that it is Ready.
+    /// Waits until this Node reports the target version and, if `ready` is set, is Ready.
     async fn await_node(&self, ready: bool, limit: Duration) -> Result<NodeObservation, Ended> {
         let began = Instant::now();
         loop {
@@ -170,7 +175,7 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Starts the kubelet of before again, with its settings. It asks no API server.
+    /// Rolls back to the previous kubelet binary and configuration. Needs no API server.
     async fn go_back(&self) -> Result<(), Ended> {
         let ended = self.noted(PODS_ENDED).unwrap_or_default();
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| ended.iter().any(|name| name == pod.name)).collect();

@@ -1,5 +1,5 @@
-//! What the jobs write down before they change something, so that they can go on or go back after
-//! a kill or a power cut.
+//! Checkpoints and backups that upgrade jobs write before making changes, so that they can resume
+//! or roll back after a crash or power loss.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,45 +15,49 @@ use crate::kubeadm::changes::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::PODS;
 use crate::report::Ended;
 
-/// Programs, packages and notes for one version. It is removed when the kubelet has that version.
+/// The staging directory for one target version's binaries, packages and checkpoints. It is deleted
+/// once the kubelet is upgraded.
 pub(super) const STAGE: &str = "/var/lib/muster-upgrade";
-/// The manifests of before. It exists until the new ones are healthy. `kubeadm reset` empties its
-/// folder, so it never outlives its cluster.
+/// The backup of the old manifests, kept until the new Pods are healthy. `kubeadm reset` empties
+/// its directory, so it never outlives the cluster.
 pub(super) const OLD_MANIFESTS: &str = "/etc/kubernetes/pki/muster-before-exchange.json";
-/// The files that `kubeadm upgrade` writes, as they were. It exists only while that runs.
+/// The backup of the files that `kubeadm upgrade` overwrites. It exists only while that command
+/// runs.
 pub(super) const KUBELET_FILES: &str = "/etc/kubernetes/pki/muster-before-upgrade.json";
-/// Where kubeadm leaves folders, and never deletes them.
+/// kubeadm's temporary directory, which it never cleans up.
 pub(super) const TMP: &str = "/etc/kubernetes/tmp";
-/// The flags that kubeadm gives the kubelet.
+/// The file with the kubelet flags that kubeadm generates.
 pub(super) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
-/// The kubelet's settings and flags from before the first `kubeadm upgrade` for this version.
+/// The backup of the kubelet's configuration and flags, taken before the first `kubeadm upgrade` to
+/// this version.
 const OLD_SETTINGS: &str = "/var/lib/muster-upgrade/old/settings.json";
-/// Has the runtime's socket from 1.34 on. kubeadm makes it in the upgrade to that version.
+/// The file that holds the runtime's socket since 1.34. kubeadm creates it during the upgrade to
+/// that version.
 const INSTANCE: &str = "/var/lib/kubelet/instance-config.yaml";
 
-/// The kubelet's files that `kubeadm upgrade` overwrites in place, or makes.
+/// The kubelet files that `kubeadm upgrade` creates or overwrites in place.
 const OVERWRITTEN: [&str; 4] = [KUBELET_CONFIG, KUBELET_FLAGS, INSTANCE, "/etc/kubernetes/kubelet.conf"];
-/// The note with the folders of [`TMP`] that were there before the job.
+/// The name of the checkpoint that lists the directories in [`TMP`] before the job.
 const FOLDERS: &str = "folders";
 
-/// Contents by path. They may hold secrets.
+/// File contents by path. They may contain secrets.
 pub(super) type Files = BTreeMap<String, Zeroizing<String>>;
 
 pub(super) fn read(host: &dyn Host, path: &str) -> Zeroizing<String> {
     Zeroizing::new(String::from_utf8_lossy(&Zeroizing::new(host.read(path).unwrap_or_default())).into_owned())
 }
 
-/// Writes those of these files that exist into one.
+/// Backs up the existing files among `paths` into the single file `into`.
 pub(super) fn save(host: &dyn Host, into: &str, paths: impl Iterator<Item = String>) -> io::Result<()> {
     let files: Files = paths.filter(|path| host.exists(path)).map(|path| (path.clone(), read(host, &path))).collect();
     let plain: BTreeMap<&str, &str> = files.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
     host.lay(into, 0o600, &Zeroizing::new(serde_json::to_vec(&plain)?))
 }
 
-/// What [`save`] has written.
+/// Reads a backup written by [`save`].
 pub(super) fn load(host: &dyn Host, from: &str) -> io::Result<Files> {
-    // The parser's error could quote a secret.
+    // Discard the parser's error, which could quote a secret.
     let plain: BTreeMap<String, String> = serde_json::from_str(&read(host, from))
         .map_err(|_| io::Error::other(format!("{from} is damaged: remove it")))?;
     Ok(plain.into_iter().map(|(path, text)| (path, Zeroizing::new(text))).collect())
@@ -63,14 +67,14 @@ pub(super) fn save_kubelet_files(host: &dyn Host) -> io::Result<()> {
     save(host, KUBELET_FILES, OVERWRITTEN.map(str::to_owned).into_iter().chain(PODS.map(|pod| pod.manifest())))
 }
 
-/// What kubeadm has written counts from now on.
+/// Commits the files written by `kubeadm upgrade`: flushes them and deletes the backup.
 pub(super) fn keep_kubelet_files(host: &dyn Host) -> io::Result<()> {
     host.synchronise(&["/etc/kubernetes", "/var/lib/kubelet"])?;
     host.remove(KUBELET_FILES)
 }
 
-/// Undoes what a `kubeadm upgrade` that has not succeeded wrote for the kubelet. A manifest comes
-/// back only if it is gone or empty: what runs with a new one may not be able to go back.
+/// Restores the kubelet's files after a failed `kubeadm upgrade`. A manifest is restored only if it
+/// is missing or empty, because an upgraded component may not support a downgrade.
 pub(super) fn put_back_kubelet_files(host: &dyn Host) -> io::Result<()> {
     if !host.exists(KUBELET_FILES) {
         return Ok(());
@@ -82,14 +86,15 @@ pub(super) fn put_back_kubelet_files(host: &dyn Host) -> io::Result<()> {
             Some(text) if *text == read(host, &path) => {}
             Some(text) => host.lay(&path, 0o600, text.as_bytes())?,
             None if read(host, &path).is_empty() => host.remove(&path)?,
-            // kubeadm may have deleted the annotation that it replaces.
+            // Keep the new file: kubeadm may have deleted the annotation that it replaces.
             None => {}
         }
     }
     host.remove(KUBELET_FILES)
 }
 
-/// Saves the kubelet's settings and flags, unless an earlier job for this version has.
+/// Backs up the kubelet's configuration and flags, unless an earlier job for this version already
+/// did.
 pub(super) fn save_old_settings(host: &dyn Host) -> io::Result<()> {
     let paths = [KUBELET_CONFIG, KUBELET_FLAGS].map(str::to_owned).into_iter();
     if host.exists(OLD_SETTINGS) { Ok(()) } else { save(host, OLD_SETTINGS, paths) }
@@ -100,8 +105,10 @@ pub(super) fn put_back_old_settings(host: &dyn Host) -> io::Result<()> {
 }
 
 impl Upgrade<'_> {
-    /// kubeadm 1.34 deletes the Node's annotation with the socket before it writes the file that
-    /// replaces it. If it is cut off in between, it never runs again without that annotation.
+    /// Saves the Node's CRI socket annotation, or restores it if it is missing.
+    ///
+    /// kubeadm 1.34 deletes the annotation before writing the file that replaces it. If interrupted
+    /// in between, it fails until the annotation is restored.
     pub(super) async fn keep_socket(&self) -> Result<(), Ended> {
         if self.host.exists(INSTANCE) {
             return Ok(());
@@ -118,24 +125,25 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Empties the stage if it is for another version.
+    /// Prepares the staging directory, emptying it if it belongs to another version.
     pub(super) fn open_stage(&self) -> Result<(), Ended> {
         let version = std::slice::from_ref(&self.target.version);
         if self.noted("version").as_deref() == Some(version) {
             return Ok(());
         }
-        // Somebody may have completed the earlier upgrade by hand, so there is no way back to it.
+        // The earlier upgrade may have been completed manually, so it must not be rolled back.
         self.host.remove(OLD_MANIFESTS).map_err(unwritten(OLD_MANIFESTS))?;
         self.host.remove_all(STAGE).map_err(unwritten(STAGE))?;
         self.note("version", version)
     }
 
-    /// The words of a note, if there is one of that name.
+    /// Reads the checkpoint `name`, if it exists.
     pub(super) fn noted(&self, name: &str) -> Option<Vec<String>> {
         serde_json::from_slice(&self.host.read(&format!("{STAGE}/{name}.json")).ok()?).ok()
     }
 
-    /// Writes a note, unless an earlier run of the job has: that saw the machine as it was.
+    /// Writes the checkpoint `name` unless it exists. The first run's value reflects the machine's
+    /// original state.
     pub(super) fn note(&self, name: &str, words: &[String]) -> Result<(), Ended> {
         if self.noted(name).is_some() {
             return Ok(());
@@ -148,7 +156,7 @@ impl Upgrade<'_> {
         self.host.remove(&format!("{STAGE}/{name}.json")).map_err(unwritten(STAGE))
     }
 
-    /// The paths of kubeadm's folders in [`TMP`].
+    /// Returns the paths of kubeadm's directories in [`TMP`].
     pub(super) fn folders(&self) -> Vec<String> {
         let entries = self.host.entries(TMP).unwrap_or_default().into_iter();
         let folders = entries.filter(|entry| entry.kind == EntryKind::Folder && entry.name.starts_with("kubeadm-"));
@@ -159,7 +167,8 @@ impl Upgrade<'_> {
         self.note(FOLDERS, &self.folders())
     }
 
-    /// Removes the folders that kubeadm has left during this job. After a failure its backups stay.
+    /// Deletes the temporary directories that kubeadm created during this job. Keeps kubeadm's
+    /// backups if the job failed.
     pub(super) fn clean_up(&self, has_succeeded: bool) {
         let is_backup = |path: &str| path.contains("/kubeadm-backup-") || path.contains("/kubeadm-kubelet-");
         let mut left = self.folders();

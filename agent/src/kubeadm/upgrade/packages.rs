@@ -1,5 +1,5 @@
-//! The machine's own packages, by exact version. Its package manager checks their signatures. The
-//! agent never changes which repositories a machine has.
+//! Installs exact package versions with the machine's package manager, which verifies their
+//! signatures. The agent never changes a machine's repositories.
 
 use muster_cluster::release::minor;
 use tokio::time::Instant;
@@ -12,14 +12,15 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::preflight::output;
 use crate::report::Ended;
 
-/// Where the package manager keeps what it has downloaded.
+/// The package manager's download cache.
 const CACHE: &str = "/var/lib/muster-upgrade/packages";
-/// The note with the packages that apt holds.
+/// The name of the checkpoint that lists the packages on hold in apt.
 const HELD: &str = "held";
 
-/// No questions, and no service is restarted because its libraries have changed.
+/// Environment variables that disable prompts and automatic service restarts.
 const QUIETLY: [&str; 3] = ["DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "LC_ALL=C"];
-/// Kubernetes' pages have the packages held, so that only an upgrade like this one changes them.
+/// The apt install command. It allows held packages, because the Kubernetes documentation
+/// recommends holding them.
 const APT: [&str; 8] = [
     "apt-get",
     "install",
@@ -30,7 +31,8 @@ const APT: [&str; 8] = [
     "-oDPkg::Lock::Timeout=300",
     "-oDpkg::Options::=--force-confold",
 ];
-/// For the same reason they have the packages excluded. The settings hold for this call alone.
+/// The dnf and yum arguments. They lift, for this command only, the excludes that the Kubernetes
+/// documentation recommends.
 const DNF: [&str; 6] = [
     "--setopt=exclude=",
     "--setopt=*.exclude=",
@@ -40,8 +42,8 @@ const DNF: [&str; 6] = [
     "-y",
 ];
 const ZYPPER: [&str; 5] = ["zypper", "--non-interactive", "--pkg-cache-dir", CACHE, "install"];
-/// Unpacks the package `$1` into the folder `$2`. rpm has no such command, and a machine may lack
-/// either cpio or tar.
+/// A shell script that unpacks the RPM `$1` into the directory `$2`. rpm has no such command, and a
+/// machine may lack either cpio or tar.
 const UNPACK_RPM: &str = r#"cd "$2" && if command -v cpio >/dev/null; then rpm2cpio "$1" | cpio -idmu; else rpm2archive - <"$1" | tar -xz; fi"#;
 
 /// A package manager.
@@ -54,7 +56,7 @@ pub(super) enum Manager {
 }
 
 impl Upgrade<'_> {
-    /// The manager that has installed a program.
+    /// Detects the package manager that installed `program`.
     pub(super) async fn manager(&self, program: Program) -> Result<Manager, Ended> {
         let name = program.name;
         if !output(self.host, "dpkg-query", &["--show", "--showformat=${Version}", name]).await.concat().is_empty() {
@@ -71,7 +73,7 @@ impl Upgrade<'_> {
         }
     }
 
-    /// The manager's word for a program's package in the next version.
+    /// Returns the package specifier for the target version of `program`, in `manager`'s syntax.
     async fn exactly(&self, manager: Manager, program: Program) -> Result<String, Ended> {
         let (name, version) = (program.name, self.target.version.trim_start_matches('v'));
         match manager {
@@ -80,7 +82,7 @@ impl Upgrade<'_> {
             Manager::Apt => {}
         }
         let find = async || {
-            // `kubeadm | 1.34.3-1.1 | SOURCE`, the newest first.
+            // Lines look like `kubeadm | 1.34.3-1.1 | SOURCE`, newest first.
             let lines = self.run("apt-cache", &["madison", name]).await?;
             let mut listed = lines.iter().filter_map(|line| line.split('|').nth(1)).map(str::trim);
             let found = listed.find(|listed| listed.rsplit_once('-').map_or(*listed, |(of, _)| of) == version);
@@ -89,7 +91,7 @@ impl Upgrade<'_> {
         if let Some(found) = find().await? {
             return Ok(found);
         }
-        // It fails if any repository is away, which need not be that of Kubernetes.
+        // This fails if any repository is unreachable, even an unrelated one.
         let trouble = match self.run("apt-get", &["update"]).await {
             Err(Ended::Failed(failure)) => format!(" (apt-get update: {})", failure.message),
             ended => ended.map(|_| String::new())?,
@@ -112,12 +114,12 @@ impl Upgrade<'_> {
         self.run("env", &[&QUIETLY, &command[..], flags, &packages].concat()).await
     }
 
-    /// Downloads the packages with all that they need, and unpacks them into the stage.
+    /// Downloads the packages and their dependencies, and unpacks them into the staging directory.
     pub(super) async fn download_packages(&self, programs: &[Program]) -> Result<(), Ended> {
         let Some(first) = programs.first() else { return Ok(()) };
         let manager = self.manager(*first).await?;
         self.host.lay(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(unwritten(CACHE))?;
-        // The lists may be older than the version. apt's are read again if they lack it.
+        // The package lists may predate the version. apt's are refreshed only if they lack it.
         if manager == Manager::Zypper {
             drop(self.run("zypper", &["--non-interactive", "refresh"]).await);
         }
@@ -155,7 +157,7 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// The file of that package in the next version, anywhere below `dir`.
+    /// Searches `dir` recursively for the target version's package file of `name`.
     fn find_package(&self, dir: &str, name: &str) -> Option<String> {
         let version = self.target.version.trim_start_matches('v');
         let is_it = |file: &str| {
@@ -173,13 +175,14 @@ impl Upgrade<'_> {
         })
     }
 
-    /// Installs the packages, unless files are used. Those that were held are held afterwards,
-    /// also if an earlier run was cut off in between.
+    /// Installs the packages, unless the upgrade uses standalone files. Restores apt holds
+    /// afterwards, even if an earlier run was interrupted.
     pub(super) async fn install_packages(&self, programs: &[Program]) -> Result<(), Ended> {
         if self.uses_files() {
             return Ok(());
         }
-        // Where dpkg was cut off, apt does nothing until this has run. It may also still run.
+        // After an interrupted dpkg, apt refuses to work until this has run. dpkg may also still be
+        // running.
         let configure = [&QUIETLY[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
         let began = Instant::now();
         while self.noted(HELD).is_some()
@@ -201,7 +204,7 @@ impl Upgrade<'_> {
             installed = installed.and(self.run("apt-mark", &arguments).await.map(drop));
         }
         installed.map_err(|ended| reworded(ended, |why| format!("the packages were not installed: {why}")))?;
-        // rpm does not wait for the disk.
+        // rpm does not fsync.
         self.host.synchronise(&["/usr/bin", "/var/lib"]).map_err(unwritten("/usr/bin"))?;
         self.forget(HELD)
     }

@@ -1,5 +1,6 @@
-//! kubeadm, kubelet and kubectl of the next version: from files that an operator named, or else
-//! from the machine's packages. They lie in the stage until their job installs them.
+//! Fetches the target version of kubeadm, kubelet and kubectl, from user-provided files or else
+//! from the machine's package repositories. The binaries stay in the staging directory until a job
+//! installs them.
 
 use muster_cluster::upgrade::NamedFile;
 
@@ -11,14 +12,14 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::preflight::first_line;
 use crate::report::Ended;
 
-/// One of the three programs.
+/// A Kubernetes binary: kubeadm, kubelet or kubectl.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Program {
-    /// Its name, which is that of its package too.
+    /// The name of the binary and of its package.
     pub(super) name: &'static str,
-    /// Where it lies once its package is unpacked into the stage.
+    /// The binary's path in the staging directory.
     pub(super) staged: &'static str,
-    /// The arguments with which it prints its version, as the last word of the first line.
+    /// The arguments that make the binary print its version, as the last word of the first line.
     version: &'static [&'static str],
 }
 
@@ -33,14 +34,15 @@ pub(super) const KUBECTL: Program =
     Program { name: "kubectl", staged: "/var/lib/muster-upgrade/usr/bin/kubectl", version: &["version", "--client"] };
 pub(super) const ALL: [Program; 3] = [KUBEADM, KUBELET, KUBECTL];
 
-/// A download whose digest is not verified yet.
+/// The path of a download whose digest has not been verified yet.
 pub(super) const PARTIAL: &str = "/var/lib/muster-upgrade/download";
 
-/// curl gives up on a server that sends less than a byte a second for a minute.
+/// curl's arguments. A transfer is aborted if it is slower than 1 byte per second for 1 minute.
 const CURL: [&str; 8] = ["-fsSL", "--retry", "5", "--connect-timeout", "20", "--speed-time", "60", "-o"];
 const WGET: [&str; 6] = ["-q", "-t", "5", "-T", "60", "-O"];
 
-/// Whether a file is for this machine's processor, by the kernel's name for it or by Go's.
+/// Checks whether `file` matches this machine's architecture, given by its kernel name or its Go
+/// name.
 fn is_for_this_processor(file: &NamedFile) -> bool {
     let own = std::env::consts::ARCH;
     file.architecture.is_empty()
@@ -49,24 +51,23 @@ fn is_for_this_processor(file: &NamedFile) -> bool {
 }
 
 impl Upgrade<'_> {
-    /// The named files that are for this machine.
+    /// Returns the user-provided files that match this machine's architecture and role.
     pub(super) fn files(&self) -> impl Iterator<Item = &NamedFile> {
         let is_for_role = |file: &&NamedFile| self.target.control_plane || !file.control_planes_only;
         self.target.files.iter().filter(|file| is_for_this_processor(file)).filter(is_for_role)
     }
 
-    /// Once one program is named as a file, no package is touched.
+    /// Checks whether any binary is provided as a file. If so, no packages are used.
     pub(super) fn uses_files(&self) -> bool {
         self.target.files.iter().any(|file| ALL.iter().any(|program| program.name == file.name))
     }
 
-    /// Whether a version that a program or a Node says is the one to go to. A distribution's build
-    /// may add to it.
+    /// Checks whether `version` is the target version, ignoring a distribution's `+` build suffix.
     pub(super) fn is_target(&self, version: &str) -> bool {
         version.strip_prefix(&self.target.version).is_some_and(|rest| rest.is_empty() || rest.starts_with('+'))
     }
 
-    /// What the program at `path` says is its version; empty if it does not run.
+    /// Returns the version printed by the binary at `path`, or an empty string if it fails to run.
     async fn version(&self, program: Program, path: &'static str) -> String {
         first_line(self.host, path, program.version).await.rsplit(' ').next().unwrap_or_default().to_owned()
     }
@@ -75,12 +76,13 @@ impl Upgrade<'_> {
         self.is_target(&self.version(program, program.name).await)
     }
 
-    /// What to call for the next version of a program that [`Self::get`] has got.
+    /// Returns the command that runs the target version of `program`: the installed binary, or the
+    /// one staged by [`Self::get`].
     pub(super) async fn next(&self, program: Program) -> &'static str {
         if self.is_installed(program).await { program.name } else { program.staged }
     }
 
-    /// Stages those of these programs that are not installed in the next version, and gives them.
+    /// Stages each of `programs` that is not installed at the target version, and returns those.
     /// kubectl is optional: it is skipped if it is not installed, or has no file or package.
     pub(super) async fn get(&self, programs: &[Program]) -> Result<Vec<Program>, Ended> {
         let (mut wanted, mut to_download) = (Vec::new(), Vec::new());
@@ -130,12 +132,13 @@ impl Upgrade<'_> {
         Err(failed(Cause::PreflightFailed, message))
     }
 
-    /// Makes `path` a file with the named digest. Nothing else is ever at that path.
+    /// Downloads `file` to `path`. The file appears at `path` only after its digest has been
+    /// verified.
     pub(super) async fn download(&self, file: &NamedFile, path: &str) -> Result<(), Ended> {
         if self.host.sha256(path).await.is_ok_and(|found| found.eq_ignore_ascii_case(&file.sha256)) {
             return Ok(());
         }
-        // The second may be a link to a file that was installed from it.
+        // `PARTIAL` may be a link to a file that was installed from it.
         [path, PARTIAL].into_iter().try_for_each(|path| self.host.remove(path)).map_err(unwritten(STAGE))?;
         self.feed.line(format!("[fetch] {}", file.name));
         let result = self.download_and_verify(file).await;
@@ -157,7 +160,7 @@ impl Upgrade<'_> {
         };
         let bytes_max = if name.ends_with(".tar") { ARCHIVE_BYTES_MAX } else { PROGRAM_BYTES_MAX };
         let got = limited(self.host, PARTIAL, bytes_max, Box::pin(download)).await;
-        // The causes that are read off such an error speak of the cluster's API.
+        // Override the diagnosed cause: its network causes refer to the cluster's API.
         if let Err(Ended::Failed(failure)) = got {
             let cause = if failure.cause == Cause::DiskFull { Cause::DiskFull } else { Cause::FilesNotWritten };
             return Err(failed(cause, format!("the file {name} could not be fetched: {}", failure.message)));
@@ -168,11 +171,11 @@ impl Upgrade<'_> {
         if found.eq_ignore_ascii_case(sha256) { Ok(()) } else { Err(failed(Cause::PreflightFailed, message)) }
     }
 
-    /// Installs programs that [`Self::get`] has just staged.
+    /// Installs binaries staged by [`Self::get`].
     pub(super) async fn install(&self, programs: &[Program]) -> Result<(), Ended> {
         self.install_packages(programs).await?;
         for program in programs {
-            // With packages, this is a program that hides its package's in the PATH.
+            // With packages, this happens if another binary shadows the packaged one in `PATH`.
             if !self.is_installed(*program).await {
                 self.replace(*program, program.staged).await?;
             }
@@ -180,12 +183,12 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// Replaces the installed program by the file `with`, at once.
+    /// Atomically replaces the installed binary with the file `with`.
     pub(super) async fn replace(&self, program: Program, with: &str) -> Result<(), Ended> {
         let path = self.host.program_path(program.name).unwrap_or_else(|| format!("/usr/bin/{}", program.name));
         self.feed.line(format!("[install] {path}"));
         self.host.copy(with, &path, EntryKind::File).map_err(unwritten(&path))?;
-        // With SELinux it has the label of the stage, which systemd may not run.
+        // With SELinux, the file has the staging directory's label, which systemd may not execute.
         first_line(self.host, "restorecon", &[&path]).await;
         Ok(())
     }

@@ -1,7 +1,8 @@
-//! The next manifests, written by the next kubeadm into a folder that no kubelet reads.
+//! Renders the target version's static Pod manifests with the new kubeadm, into a directory that
+//! the kubelet does not read.
 //!
-//! `kubeadm upgrade` makes them with the same code as `kubeadm init phase`, and of the same inputs:
-//! the cluster's `kubeadm-config`, the node's name, the address of its API server and the patches.
+//! `kubeadm init phase` and `kubeadm upgrade` generate manifests with the same code and inputs: the
+//! cluster's `kubeadm-config`, the node's name, its API server address and the patches.
 
 use std::net::SocketAddr;
 
@@ -18,43 +19,46 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, Pod, SCHEDULER};
 use crate::report::Ended;
 
-/// kubeadm's configuration for the next call. /run is in memory.
+/// The temporary kubeadm configuration file. `/run` is a tmpfs.
 pub(super) const CONFIG: &str = "/run/muster/upgrade.yaml";
-/// The annotation from which `kubeadm upgrade` takes the address of an API server.
+/// The annotation from which `kubeadm upgrade` reads an API server's address.
 const ENDPOINT: &str = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint";
 
-/// A static Pod and the content of its file.
+/// A static Pod and the content of its manifest.
 pub(super) type Manifest = (Pod, Zeroizing<String>);
 
 pub(super) fn parse(yaml: &str) -> Value {
     serde_saphyr::from_str(yaml).unwrap_or_default()
 }
 
-/// The image of a Pod's own container. A patch may have added others.
+/// Returns the image of the Pod's main container, ignoring any added by patches.
 fn image(manifest: &str, pod: Pod) -> Option<String> {
     let manifest = parse(manifest);
     let own = manifest["spec"]["containers"].as_array()?.iter().find(|container| container["name"] == pod.name)?;
     own["image"].as_str().map(str::to_owned)
 }
 
-/// The same of the file that the kubelet reads.
+/// Returns the image in the Pod's currently installed manifest.
 pub(super) fn present_image(host: &dyn Host, pod: Pod) -> Option<String> {
     image(&notes::read(host, &pod.manifest()), pod)
 }
 
-/// The parts of `HOST:PORT/NAME:TAG@DIGEST` before and after the colon of its tag.
+/// Splits an image reference (`HOST:PORT/NAME:TAG@DIGEST`) into name and tag, dropping the digest.
 pub(super) fn name_and_tag(image: &str) -> (&str, &str) {
     let image = image.split('@').next().unwrap_or_default();
     image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((image, ""))
 }
 
-/// The version in an image's tag.
+/// Parses the version in an image's tag.
 pub(super) fn version(image: Option<String>) -> Option<Numbers> {
     Numbers::of(name_and_tag(&image?).1)
 }
 
-/// The folders of an etcd, or the etcd servers of an API server, sorted. After a restore by hand
-/// only the manifest has them, and an etcd on another folder would start as a new cluster.
+/// Returns the sorted data locations in a manifest: etcd's data directories, or an API server's
+/// etcd endpoints.
+///
+/// After a manual restore only the manifest records them, and etcd would start a new cluster in any
+/// other directory.
 fn places_of_data(manifest: &str) -> Vec<String> {
     let spec = &parse(manifest)["spec"];
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
@@ -72,13 +76,13 @@ fn places_of_data(manifest: &str) -> Vec<String> {
     places
 }
 
-/// Where this machine's API server is reached.
+/// Returns the advertised address of this machine's API server.
 pub(super) fn endpoint(host: &dyn Host) -> Option<SocketAddr> {
     parse(&notes::read(host, &API.manifest()))["metadata"]["annotations"][ENDPOINT].as_str()?.parse().ok()
 }
 
 impl Upgrade<'_> {
-    /// The `ClusterConfiguration` in the cluster's `kubeadm-config`.
+    /// Fetches the `ClusterConfiguration` from the `kubeadm-config` ConfigMap.
     pub(super) async fn cluster_configuration(&self) -> Result<Value, Ended> {
         let request = Request::get("/api/v1/namespaces/kube-system/configmaps/kubeadm-config");
         Some(parse(&api::text(&self.request_existing(&request).await?["data"]["ClusterConfiguration"])))
@@ -86,9 +90,10 @@ impl Upgrade<'_> {
             .ok_or_else(|| failed(Cause::InvalidConfiguration, "kubeadm-config has no ClusterConfiguration"))
     }
 
-    /// Writes [`CONFIG`]: the cluster in the next version, and this machine.
+    /// Writes [`CONFIG`] with this node's settings and the cluster's configuration at the target
+    /// version.
     pub(super) fn write_config(&self, cluster: &Value) -> Result<(), Ended> {
-        // A worker's address and the socket are not used. They keep kubeadm from looking for them.
+        // The socket and a worker's address are placeholders that disable kubeadm's auto-detection.
         let own = endpoint(self.host).unwrap_or_else(|| ([192, 0, 2, 1], API.port).into());
         let mut init = json!({
             "apiVersion": cluster["apiVersion"],
@@ -105,13 +110,14 @@ impl Upgrade<'_> {
     }
 
     pub(super) fn write_documents(&self, documents: &str) -> Result<(), Ended> {
-        // kubeadm takes a file that begins with a brace for one JSON document.
+        // kubeadm parses a file that begins with a brace as a single JSON document.
         let text = format!("# Written by muster-agent.\n{documents}\n");
         self.host.lay(CONFIG, 0o600, text.as_bytes()).map_err(unwritten(CONFIG))
     }
 
-    /// The next manifests that differ from the present ones, the API server's first; `None` if
-    /// kubeadm gives none. Fails if they would have the cluster's data in another place.
+    /// Returns the target version's manifests that differ from the current ones, API server first,
+    /// or `None` if kubeadm cannot render them. Fails if they would change the location of etcd's
+    /// data.
     pub(super) async fn render(&self, cluster: &Value) -> Result<Option<Vec<Manifest>>, Ended> {
         let manifests = match self.dry_run(cluster).await {
             Err(Ended::Failed(failure)) => {
@@ -151,12 +157,12 @@ impl Upgrade<'_> {
             let mut texts = made.iter().map(|dir| notes::read(self.host, &format!("{dir}/{}.yaml", pod.name)));
             let (next, now) = (texts.find(|text| !text.is_empty()), notes::read(self.host, &pod.manifest()));
             let next = match next {
-                // etcd is external, or somebody runs it in another way.
+                // etcd is external, or not managed by kubeadm.
                 _ if pod == ETCD && now.is_empty() => continue,
                 Some(next) => next,
                 None => return Err(cannot(&format!("kubeadm has written no {}.yaml below {TMP}", pod.name))),
             };
-            // kubeadm never gives etcd an older version either.
+            // Never downgrade etcd; kubeadm does not either.
             let is_older = pod == ETCD && version(image(&next, pod)) < version(image(&now, pod));
             if !is_older && parse(&next) != parse(&now) {
                 changed.push((pod, next));

@@ -1,7 +1,7 @@
-//! Ends static Pods while the kubelet is stopped, so that the next kubelet starts them at once.
+//! Terminates static Pods while the kubelet is stopped, so that it starts them again immediately.
 //!
-//! A kubelet that does this itself waits 30 s for the API server's watches, and 10 to 15 s before
-//! it starts a Pod whose earlier one has just ended.
+//! When the kubelet does this itself, it waits 30 s for the API server's watches, and 10 to 15 s
+//! before starting each replacement Pod.
 
 use std::time::Duration;
 
@@ -14,21 +14,20 @@ use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::report::Ended;
 
-/// Exists while the kubelet is stopped, and has the ids of the processes to end. It goes with a
-/// reboot, after which none of them is left and the kubelet starts by itself. The agent's unit
-/// starts the kubelet if the agent ends and leaves this file.
+/// A marker file that exists while the kubelet is stopped, and lists the PIDs to terminate. A
+/// reboot clears it. If the agent exits and leaves this file, its systemd unit starts the kubelet.
 const STOPPED: &str = "/run/muster/kubelet-stopped";
-/// The polling interval.
+/// The interval between checks on a terminating process.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// The time between SIGTERM and SIGKILL that the kubelet gives a static Pod.
+/// The kubelet's grace period between SIGTERM and SIGKILL for a static Pod.
 const GRACE: Duration = Duration::from_secs(30);
-/// How long an API server that takes no more requests may answer those that it has. Without watches
-/// it ends sooner by itself.
+/// How long an API server may finish in-flight requests after closing its listener. It exits sooner
+/// if it has no watches.
 const LAST_REQUESTS: Duration = Duration::from_secs(3);
-/// How long the controller manager and the scheduler may take to hand back their leases.
+/// How long the controller manager and the scheduler may take to release their leases.
 const HAND_BACK: Duration = Duration::from_secs(2);
 
-/// It is not ended with the job: a kubelet that was stopped has to start again.
+/// Runs `systemctl`. Ignores job cancellation, because a stopped kubelet must be started again.
 async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
     let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
     let (limit, stop) = (AWAY_LIMIT * 2, CancellationToken::new());
@@ -48,25 +47,26 @@ async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
     }
 }
 
-/// The processes of these programs that [`STOPPED`] names, and that still run.
+/// Returns the processes of `programs` that are listed in [`STOPPED`] and still running.
 fn left(host: &dyn Host, programs: &[&'static str]) -> Vec<PodProcess> {
     let (named, mut processes) = (notes::read(host, STOPPED), host.pod_processes(programs));
     processes.retain(|process| named.split(' ').any(|pid| pid.parse() == Ok(process.pid)));
     processes
 }
 
-/// Ends a Pod's program as the kubelet would, but for the time that its last requests get.
+/// Terminates a Pod's process with SIGTERM and then SIGKILL, as the kubelet would, but with less
+/// time for in-flight requests.
 async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
     let runs = || !left(host, &[pod.name]).is_empty();
     let signal = |kill| left(host, &[pod.name]).iter().try_for_each(|it| host.end_pod_process(it, kill));
     let refused = |error| format!("cannot end {}: {error}", pod.name);
     signal(false).map_err(refused)?;
     if pod == API {
-        // With --shutdown-delay-duration it goes on serving while load balancers take it out.
+        // With --shutdown-delay-duration, it keeps serving while load balancers remove it.
         let port = render::endpoint(host).map_or(API.port, |endpoint| endpoint.port());
         wait_while(GRACE, || runs() && host.port_in_use(port)).await;
     }
-    // An etcd that leads hands that over first.
+    // An etcd leader transfers leadership before it exits.
     let limit = [(API, LAST_REQUESTS), (ETCD, GRACE)].into_iter().find(|(of, _)| *of == pod);
     wait_while(limit.map_or(HAND_BACK, |(_, limit)| limit), runs).await;
     signal(true).map_err(refused)?;
@@ -74,17 +74,17 @@ async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
     Ok(())
 }
 
-/// Completes a restart that was cut off while the kubelet is still stopped. If it runs again, it
-/// may have done so for hours, and only a job may end a Pod.
+/// Completes an interrupted restart if the kubelet is still stopped. If it is running, it may have
+/// been for hours, so only a job may terminate Pods.
 pub(super) async fn take_over(host: &dyn Host) -> Result<(), String> {
     let is_stopped = host.exists(STOPPED) && systemctl(host, &["is-active", "kubelet"]).await.is_err();
     if is_stopped { finish(host).await } else { Ok(()) }
 }
 
-/// Ends the named processes and starts the kubelet.
+/// Terminates the processes listed in [`STOPPED`] and starts the kubelet.
 async fn finish(host: &dyn Host) -> Result<(), String> {
     let mut ended = Ok(());
-    // Each needs the one after it. An API server without its etcd would keep clients waiting.
+    // Stop dependents first. An API server without its etcd would keep clients waiting.
     for pod in [SCHEDULER, CONTROLLER_MANAGER, API, ETCD] {
         if ended.is_ok() {
             ended = end(host, pod).await;
@@ -97,8 +97,8 @@ async fn finish(host: &dyn Host) -> Result<(), String> {
 }
 
 impl Upgrade<'_> {
-    /// Stops the kubelet, makes the `change`, ends these Pods and starts the kubelet. If the change
-    /// fails, no Pod is ended.
+    /// Stops the kubelet, applies `change`, terminates `pods` and starts the kubelet. If the change
+    /// fails, no Pod is terminated.
     pub(super) async fn restart(
         &self,
         pods: &[Pod],
@@ -120,13 +120,13 @@ impl Upgrade<'_> {
         }
         .await;
         if changed.is_err() {
-            // If this fails too, the Pods are restarted for nothing.
+            // If this fails too, the Pods are restarted unnecessarily.
             drop(mark(String::new()));
         }
         changed.and(finish(self.host).await.map_err(trouble))
     }
 
-    /// Completes a restart that was cut off, also if something else has started the kubelet since.
+    /// Completes an interrupted restart, even if the kubelet has been started since.
     pub(super) async fn restart_what_is_left(&self) -> Result<(), Ended> {
         let left = left(self.host, &PODS.map(|pod| pod.name));
         let pods: Vec<Pod> = PODS.into_iter().filter(|pod| left.iter().any(|it| it.program == pod.name)).collect();
@@ -139,7 +139,8 @@ impl Upgrade<'_> {
         self.restart(&pods, async { Ok(()) }).await
     }
 
-    /// Fails if a static Pod listens and its process can't be seen, and so could not be ended.
+    /// Fails if a static Pod's port is in use but its process is invisible to the agent, which then
+    /// could not terminate it.
     pub(super) fn check_processes_are_seen(&self) -> Result<(), Ended> {
         let is_hidden = |pod: &Pod| {
             self.host.exists(&pod.manifest()) && self.host.port_in_use(pod.port) && pod.process(self.host).is_none()
@@ -149,11 +150,12 @@ impl Upgrade<'_> {
         Err(failed(Cause::ControlPlaneUnhealthy, message))
     }
 
-    /// Waits until the cluster can do without this machine's member of etcd for a moment.
+    /// Waits until all other etcd members respond, so that the local member can be restarted
+    /// safely.
     pub(super) async fn await_other_members(&self) -> Result<(), Ended> {
         self.check_processes_are_seen()?;
         let began = Instant::now();
-        // One that does not run can't be missed.
+        // If the local member is not running, a restart cannot affect quorum.
         while ETCD.process(self.host).is_some() {
             let problem = match self.host.silent_etcd_members().await {
                 Ok(silent) if silent.is_empty() => break,

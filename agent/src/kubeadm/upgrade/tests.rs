@@ -1,5 +1,5 @@
-//! Order, ways back and interruptions, on a scripted machine. What the real programs make of it is
-//! tried by tests/lab/upgrade.sh.
+//! Tests for step order, rollback and interruption on a simulated machine. tests/lab/upgrade.sh
+//! covers the real binaries.
 
 mod downloads;
 mod scripted;
@@ -21,7 +21,8 @@ use crate::phase::Mode;
 const BINDINGS: [&str; 3] = [APPROVES_TOKENS, APPROVES_RENEWALS, OPENS_CLUSTER_INFO];
 const ALL_JOBS: [JobKind; 4] = [FetchPrograms, UpgradeEtcd, UpgradeControlPlane, UpgradeKubelet];
 
-/// With held packages, patches, a backup of a person's, and only one of kubeadm's bindings.
+/// Creates a machine with held packages, patches, a backup from a manual upgrade, and only one of
+/// kubeadm's RBAC bindings.
 fn mk_machine(control_plane: bool) -> (Arc<Scripted>, Target) {
     let mut world = World { cluster_version: OLD.to_owned(), has_socket: true, has_proxy: true, ..World::default() };
     for name in ["kubeadm", "kubelet", "kubectl"] {
@@ -47,7 +48,7 @@ fn mk_machine(control_plane: bool) -> (Arc<Scripted>, Target) {
     (Arc::new(Scripted(Mutex::new(world))), target)
 }
 
-/// The scripted curl writes the last part of the URL into the file.
+/// Creates a file entry. The simulated curl downloads the URL's last segment as the content.
 fn mk_file(name: &str, content: &str) -> NamedFile {
     let (url, sha256) = (format!("http://files/{content}"), hex::encode(Sha256::digest(content)));
     NamedFile { name: name.to_owned(), url, sha256, ..NamedFile::default() }
@@ -75,7 +76,7 @@ async fn execute(host: &Arc<Scripted>, kind: JobKind, target: &Target) -> Result
     }
 }
 
-/// The calls so far that have one of these parts.
+/// Returns the recorded commands that contain any of `parts`.
 fn calls(host: &Scripted, parts: &[&str]) -> Vec<String> {
     host.world().calls.iter().filter(|call| parts.iter().any(|part| call.contains(part))).cloned().collect()
 }
@@ -85,7 +86,7 @@ fn running(host: &Scripted) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetching_replaces_nothing_and_gets_only_the_images_that_the_machine_will_run() {
+async fn fetch_installs_nothing_and_pulls_only_needed_images() {
     let of_worker = vec!["r/kube-proxy:1", "r/pause:3"];
     for (is_control_plane, images) in
         [(false, of_worker.clone()), (true, [vec!["r/etcd:3.5.26-0", "r/etcd:3.6.5-0"], of_worker].concat())]
@@ -103,7 +104,7 @@ async fn fetching_replaces_nothing_and_gets_only_the_images_that_the_machine_wil
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_file_is_never_run_or_imported_unless_it_has_its_digest() {
+async fn file_with_wrong_digest_is_never_run_or_imported() {
     let (host, mut target) = mk_machine(false);
     let other = NamedFile { architecture: "other".to_owned(), ..mk_file("kubelet", "other") };
     target.files = vec![other, mk_file("kubeadm", NEW), mk_file("kubelet", NEW), mk_file("a.tar", "pause:3")];
@@ -123,7 +124,7 @@ async fn a_file_is_never_run_or_imported_unless_it_has_its_digest() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fetching_fails_for_what_would_stop_a_later_job_and_names_the_fix() {
+async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
     type Spoil = fn(&mut World, &mut Target);
     let cases: [(Spoil, &str); 7] = [
         (|_, target| target.version = "v1.35.0".to_owned(), "add that of v1.35 on this machine"),
@@ -149,7 +150,7 @@ async fn fetching_fails_for_what_would_stop_a_later_job_and_names_the_fix() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_control_plane_is_checked_then_restarted_once_with_etcd_last_and_kubeadm_has_the_last_word() {
+async fn control_plane_upgrade_checks_restarts_once_then_runs_kubeadm() {
     let (host, target) = mk_machine(true);
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
     let expected = [
@@ -170,7 +171,7 @@ async fn a_control_plane_is_checked_then_restarted_once_with_etcd_last_and_kubea
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kubeadm_is_told_to_skip_only_phases_that_it_has() {
+async fn only_supported_kubeadm_phases_are_skipped() {
     let (host, target) = mk_machine(true);
     host.world().is_before_1_32 = true;
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -184,7 +185,7 @@ async fn a_kubeadm_is_told_to_skip_only_phases_that_it_has() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_restarted_beside_a_silent_member_or_against_kubeadms_word_or_before_the_first() {
+async fn failed_precondition_prevents_any_restart() {
     type Spoil = fn(&mut World, &mut Target);
     let silent: Spoil = |world, _| world.silent_members = vec!["n3".to_owned()];
     let cases: [(JobKind, Spoil, &str); 5] = [
@@ -203,7 +204,7 @@ async fn nothing_is_restarted_beside_a_silent_member_or_against_kubeadms_word_or
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_kubeadm_renders_nothing_it_exchanges_the_pods_itself() {
+async fn kubeadm_replaces_pods_if_manifest_rendering_fails() {
     let (host, target) = mk_machine(true);
     host.world().refusal = Some(("init phase", "error: no"));
     execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -211,7 +212,7 @@ async fn where_kubeadm_renders_nothing_it_exchanges_the_pods_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_etcd_that_somebody_has_pointed_at_another_folder_is_not_pointed_back() {
+async fn upgrade_refuses_to_change_etcd_data_directory() {
     let (host, target) = mk_machine(true);
     let moved = mk_manifest("etcd", OLD).replace(r#""name":"#, r#""command":["--data-dir=/restored"],"name":"#);
     host.world().write(&ETCD.manifest(), &moved);
@@ -222,7 +223,7 @@ async fn an_etcd_that_somebody_has_pointed_at_another_folder_is_not_pointed_back
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_add_on_that_the_cluster_does_not_have_is_not_installed() {
+async fn unused_addon_is_not_installed() {
     let (host, target) = mk_machine(true);
     host.world().has_proxy = false;
     execute(&host, UpgradeControlPlane, &Target { left_out: Vec::new(), ..target }).await.unwrap();
@@ -230,7 +231,7 @@ async fn an_add_on_that_the_cluster_does_not_have_is_not_installed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn etcd_gets_no_older_version() {
+async fn etcd_is_never_downgraded() {
     let (host, target) = mk_machine(true);
     let newer = mk_manifest("etcd", NEW).replace("3.6.5", "3.6.10");
     host.world().write(&ETCD.manifest(), &newer);
@@ -242,7 +243,7 @@ async fn etcd_gets_no_older_version() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_does_not_become_healthy_gets_its_old_manifests_back_but_for_an_etcd_that_works() {
+async fn unhealthy_upgrade_rolls_back_manifests_except_working_etcd() {
     for (broken, etcd) in [("r/etcd:3.6.5-0", "3.5.21-0"), ("r/kube-apiserver:v1.34.3", "3.6.5-0")] {
         let (host, target) = mk_machine(true);
         broken.clone_into(&mut host.world().broken);
@@ -257,7 +258,7 @@ async fn what_does_not_become_healthy_gets_its_old_manifests_back_but_for_an_etc
 }
 
 #[tokio::test(start_paused = true)]
-async fn etcd_gets_its_new_manifest_again_if_the_old_one_does_not_start_either() {
+async fn new_etcd_manifest_is_reapplied_if_rollback_fails() {
     let (host, target) = mk_machine(true);
     host.world().broken = "r/etcd".to_owned();
     let failure = execute(&host, UpgradeControlPlane, &target).await.unwrap_err();
@@ -266,7 +267,7 @@ async fn etcd_gets_its_new_manifest_again_if_the_old_one_does_not_start_either()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kubelet_that_does_not_start_gives_way_to_the_one_before_with_its_settings_and_a_retry_goes_on() {
+async fn broken_kubelet_is_rolled_back_and_retry_succeeds() {
     for broken in [NEW.to_owned(), format!("{NEW} true")] {
         let (host, target) = mk_machine(true);
         execute(&host, UpgradeControlPlane, &target).await.unwrap();
@@ -280,7 +281,7 @@ async fn a_kubelet_that_does_not_start_gives_way_to_the_one_before_with_its_sett
     }
 }
 
-/// Lets the agent die in a job, at the first point at which the machine is so.
+/// Simulates an agent crash during a job, at the first point where `is_so` holds.
 async fn die_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Arc<Scripted>, Target) {
     for life in 0..200 {
         let (host, target) = mk_machine(true);
@@ -296,14 +297,14 @@ async fn die_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Ar
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_only_control_plane_finds_back_from_a_kubelet_that_does_not_start_after_the_agent_died() {
+async fn sole_control_plane_recovers_from_broken_kubelet_after_agent_crash() {
     let (host, target) = die_when(UpgradeKubelet, NEW, |world| world.running.is_empty()).await;
     execute(&host, UpgradeKubelet, &target).await.unwrap_err();
     assert_eq!(host.world().running.len(), 4);
 }
 
 #[tokio::test(start_paused = true)]
-async fn once_somebody_else_has_started_the_kubelet_only_a_job_ends_the_old_pods() {
+async fn only_upgrade_job_stops_old_pods_after_external_kubelet_start() {
     let has_new_file = |world: &World| world.file(&ETCD.manifest()).contains("3.5.26");
     let (host, target) = die_when(UpgradeEtcd, "", has_new_file).await;
     host.world().start_kubelet();
@@ -314,7 +315,8 @@ async fn once_somebody_else_has_started_the_kubelet_only_a_job_ends_the_old_pods
     assert!(running(&host).starts_with("3.5.26-0"));
 }
 
-/// An upgrade in which the agent dies after `life` changes of one job. False if that had fewer.
+/// Runs an upgrade in which the agent crashes after `life` changes in the job `dies_in`. Returns
+/// `false` if the job made fewer changes.
 async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) -> bool {
     let (host, target) = mk_machine(true);
     let mut has_died = false;
@@ -330,7 +332,7 @@ async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) ->
                 world.start_kubelet();
             }
             take_over(host.as_ref()).await;
-            // systemd tries again.
+            // systemd restarts the kubelet.
             let mut world = host.world();
             assert!(power_cut || world.kubelet.is_some(), "{dies_in:?} {life}: the kubelet stays stopped");
             world.start_kubelet();
@@ -350,7 +352,7 @@ async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) ->
 
 #[tokio::test(start_paused = true)]
 #[ignore = "e2e: slow"]
-async fn killed_or_without_power_at_any_point_each_job_goes_on_and_nothing_is_lost_or_left() {
+async fn upgrade_resumes_after_crash_or_power_loss_at_any_point() {
     for kind in ALL_JOBS {
         let mut life = 0;
         while upgrade_with_a_death(kind, life, false).await {
@@ -362,7 +364,7 @@ async fn killed_or_without_power_at_any_point_each_job_goes_on_and_nothing_is_lo
 }
 
 #[tokio::test(start_paused = true)]
-async fn kubeadms_check_is_repeated_while_its_job_waits_for_a_controller_manager() {
+async fn create_job_check_is_retried_until_controller_manager_recovers() {
     let (host, target) = mk_machine(true);
     host.world().refusal = Some(("phase preflight", "[ERROR CreateJob]: Job did not complete in 15s"));
     let leads_again = async {
@@ -374,7 +376,7 @@ async fn kubeadms_check_is_repeated_while_its_job_waits_for_a_controller_manager
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_worker_without_kubectl_is_upgraded_and_gets_none() {
+async fn worker_upgrade_neither_needs_nor_installs_kubectl() {
     let (host, target) = mk_machine(false);
     host.world().files.remove("/usr/bin/kubectl");
     for kind in [FetchPrograms, UpgradeKubelet] {

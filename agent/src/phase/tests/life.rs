@@ -1,6 +1,6 @@
-//! Random lives of an agent: servers that lag and forget, streams that break, agents that die at
-//! any moment. After each input the promises are checked; at the end everything heals, and the join
-//! must come to its end.
+//! A property test of the state machine with lagging servers, lost reports, broken streams and
+//! agent crashes. Invariants are checked after each input. Finally all faults stop, and the join
+//! must complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,28 +24,28 @@ enum Event {
     NewAttempt,
 }
 
-/// What is true, whatever the agent believes.
+/// The model of the server and the machine, against which the agent's actions are checked.
 #[derive(Default)]
 struct World {
     phase: Decider,
     disk: Journal,
     attempt: u32,
     hold: bool,
-    /// The agent was told so.
+    /// Whether the last instruction that the agent accepted had `hold` set.
     held: bool,
     recorded: BTreeSet<Key>,
     past: Vec<Instruction>,
     reports: BTreeMap<u64, Report>,
-    /// What the agent waits for.
+    /// Whether the agent is waiting for a payload to be decrypted.
     opening: bool,
     probing: Option<Key>,
     running: Option<(Key, JobKind)>,
     watching: Option<Key>,
-    /// The running call only resets the machine, and then fails.
+    /// Whether the running job only resets the machine and then fails.
     resetting: bool,
-    /// Calls that were begun and never looked into since.
+    /// The jobs that were started and have not finished or been probed since.
     begun: BTreeSet<Key>,
-    /// Calls whose work is done on the machine.
+    /// The jobs whose changes are complete on the machine.
     done: BTreeSet<Key>,
     trace: Vec<String>,
 }
@@ -191,7 +191,7 @@ impl World {
             self.feed(Input::Opened { config_path: Some("/k".to_owned()), transient: vec!["/k".to_owned()] });
         } else if let Some(key) = self.probing.take() {
             let evidence = self.evidence(&key);
-            // What can be made again as it stands has been looked into.
+            // Once probed, an idempotent job may run again.
             self.begun.remove(&key);
             if !self.done.contains(&key) || key.step == "finish" {
                 self.done.remove(&key);
@@ -203,7 +203,7 @@ impl World {
     fn end(&mut self, good: bool) {
         let good = good && !(self.resetting && self.running.is_some());
         let running = self.running.take().map(|(key, _)| key);
-        // A watch ends when it has seen what it waits for.
+        // A readiness wait ends only on success.
         let ended = running.or_else(|| if good { self.watching.take() } else { None });
         let Some(key) = ended else { return };
         self.begun.remove(&key);
@@ -230,10 +230,10 @@ impl World {
         self.phase = Decider::new(self.disk.clone());
     }
 
-    /// Everything works from now on.
+    /// Stops injecting faults and drives the join to completion.
     fn heal(&mut self) {
         self.hold = false;
-        // An attempt that failed is over for good; the server starts another.
+        // A failed attempt is final, so the server starts a new one.
         self.attempt += 1;
         self.act(&Event::Attach);
         for _ in 0..40 {
@@ -274,7 +274,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn nothing_is_done_twice_or_unwritten_and_every_join_ends(events in prop::collection::vec(event(), 1..80)) {
+    fn jobs_are_journalled_run_once_and_join_always_completes(events in prop::collection::vec(event(), 1..80)) {
         let mut world = World::new();
         for event in &events {
             world.act(event);

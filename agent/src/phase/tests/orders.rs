@@ -1,4 +1,4 @@
-//! Orders: when the agent restarts, when they are cancelled, when there are two.
+//! Tests of on-demand jobs (orders): agent restarts, cancellation and concurrency.
 
 use super::*;
 
@@ -14,7 +14,7 @@ fn begun(ids: &[&str]) -> Driver {
 }
 
 #[test]
-fn an_order_that_a_restart_interrupted_is_run_again_and_nothing_is_reset() {
+fn interrupted_job_reruns_after_restart_without_reset() {
     let mut driver = Driver::instructed(begun(&["job-1"]).phase.journal().clone(), mk_orders(&["job-1"]));
     driver.opened();
     assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);
@@ -23,13 +23,13 @@ fn an_order_that_a_restart_interrupted_is_run_again_and_nothing_is_reset() {
 }
 
 #[test]
-fn an_order_that_was_cancelled_while_the_agent_was_down_is_forgotten() {
+fn job_cancelled_while_agent_was_down_is_discarded() {
     let driver = Driver::instructed(begun(&["job-1"]).phase.journal().clone(), mk_orders(&[]));
     assert!(driver.phase.is_idle() && driver.phase.journal().entries.is_empty());
 }
 
 #[test]
-fn an_order_that_is_cancelled_while_it_runs_ends_and_is_reported_before_the_next_begins() {
+fn cancelled_running_job_is_reported_before_next_starts() {
     let mut driver = begun(&["job-1"]);
     assert_eq!(driver.on(Input::Instruction(mk_orders(&["job-2"]))), []);
     driver.succeed(&key(1, "job-1"));
@@ -38,7 +38,7 @@ fn an_order_that_is_cancelled_while_it_runs_ends_and_is_reported_before_the_next
 }
 
 #[test]
-fn a_snapshot_runs_beside_other_jobs_and_ends_when_it_is_no_longer_asked_for() {
+fn etcd_snapshot_runs_concurrently_and_is_cancelled_when_withdrawn() {
     let with = |snapshot: &str| {
         mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::KeepWorker)])
     };

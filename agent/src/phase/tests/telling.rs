@@ -1,9 +1,9 @@
-//! What the server is told, and how often.
+//! Tests of how job results are reported and resent.
 
 use super::*;
 
 #[test]
-fn an_end_is_reported_until_it_is_acknowledged_and_then_never_again() {
+fn result_is_resent_until_acknowledged() {
     let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
@@ -24,7 +24,7 @@ fn an_end_is_reported_until_it_is_acknowledged_and_then_never_again() {
 }
 
 #[test]
-fn hundreds_of_ends_are_told_a_few_at_a_time_until_the_server_has_all() {
+fn result_backlog_is_sent_in_bounded_batches() {
     let state = State::Succeeded { seen: Seen::default(), elapsed_ms: 1, reported: false };
     let done = Entry { kind: JobKind::KeepWorker, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
@@ -42,7 +42,7 @@ fn hundreds_of_ends_are_told_a_few_at_a_time_until_the_server_has_all() {
 }
 
 #[test]
-fn what_the_server_forgot_is_reported_again_once_per_stream_and_not_run_again() {
+fn result_lost_by_server_is_resent_once_per_stream() {
     let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();

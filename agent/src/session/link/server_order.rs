@@ -1,14 +1,14 @@
-//! Which node listeners an agent knows, and in which order it tries them.
+//! Selects the order in which the agent tries the servers' node listeners.
 
 use crate::identity::Identity;
 use crate::settings::Settings;
 use crate::url::ServerUrl;
 
-/// Port of the node listener, taken where the enrolment reply named none.
+/// The default port of the node listener.
 const NODE_PORT: u16 = 9444;
 
-/// Node listeners: those that the fleet named, then the given servers at the usual port, in case
-/// the fleet has moved.
+/// Returns the node listeners: first those received from the fleet, then the configured servers at
+/// the default port, in case the fleet's addresses have changed.
 pub(super) fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
     let mut urls: Vec<ServerUrl> = identity.node_urls.iter().filter_map(|url| url.parse().ok()).collect();
     for guess in settings.servers.iter().map(|server| server.with_port(NODE_PORT)) {
@@ -19,30 +19,32 @@ pub(super) fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerU
     urls
 }
 
-/// The order of one agent. It differs between agents, so that they spread over the servers, also
-/// when one of those dies.
+/// The order in which one agent tries the servers. It is randomised per agent, so that load stays
+/// balanced, including after a server fails.
 pub(super) struct ServerOrder {
     /// The index of the server that answered last.
     answered: usize,
     dialled: usize,
-    /// Picks the first of the other servers.
+    /// A random offset that selects the first fallback server.
     share: usize,
 }
 
 impl ServerOrder {
-    /// An order from two random numbers.
+    /// Creates an order from 2 random numbers, which select the first server and the first
+    /// fallback.
     pub(super) fn new(first: u8, share: u8) -> Self {
         Self { answered: first.into(), dialled: 0, share: share.into() }
     }
 
-    /// The server that was dialled last has answered. `share` is a new random number: with the old
-    /// one, all agents that came here together would also leave together.
+    /// Records that the last dialled server responded. `share` must be a new random number;
+    /// otherwise agents that failed over together would do so again.
     pub(super) fn reached(&mut self, share: u8) {
         (self.answered, self.share) = (self.dialled, share.into());
     }
 
-    /// The index in [`node_urls`] to dial after so many `failures`. That list has `all` entries, of
-    /// which the fleet has `named` the first. Each is tried once before any is tried again.
+    /// Returns the index in [`node_urls`] to dial after `failures` consecutive failures. The list
+    /// has `all` entries, of which the first `named` came from the fleet. Each is tried once before
+    /// any is retried.
     pub(super) fn next(&mut self, failures: usize, named: usize, all: usize) -> usize {
         let first = self.answered % all.max(1);
         let (mut others, guessed): (Vec<_>, Vec<_>) = (0..all).filter(|at| *at != first).partition(|at| *at < named);
@@ -59,14 +61,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_agents_of_a_dead_server_spread_evenly_over_the_others_that_the_fleet_has_named() {
+    fn failover_spreads_agents_evenly_over_remaining_servers() {
         let mut got = [0; 6];
         (0..=255).for_each(|share| got[ServerOrder::new(1, share).next(1, 5, 6)] += 1);
         assert_eq!(got, [64, 0, 64, 64, 64, 0]);
     }
 
     #[test]
-    fn agents_that_came_from_one_dead_server_spread_again_when_the_next_dies() {
+    fn second_failover_spreads_agents_again() {
         let mut got = [0; 3];
         for share in 0..=255 {
             let mut order = ServerOrder::new(0, 0);
@@ -78,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_was_lost_is_tried_after_all_others() {
+    fn failed_server_is_retried_after_all_others() {
         let mut order = ServerOrder::new(0, 1);
         assert_eq!([0, 1, 2, 3, 4, 5].map(|failures| order.next(failures, 3, 4)), [0, 2, 1, 3, 0, 2]);
         order.reached(1);
@@ -86,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn one_server_or_none_needs_no_order() {
+    fn single_or_empty_server_list_selects_index_zero() {
         assert_eq!(
             [(0, 0), (0, 1), (1, 1), (2, 1)].map(|(named, all)| ServerOrder::new(7, 7).next(5, named, all)),
             [0; 4]

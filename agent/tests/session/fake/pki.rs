@@ -1,4 +1,4 @@
-//! The certificates of a fleet.
+//! The CAs and certificates of the fake fleet.
 
 use std::time::{Duration, SystemTime};
 
@@ -56,7 +56,7 @@ impl Pki {
         TlsIdentity { chain, key: PrivateKeyDer::try_from(key.serialize_der()).unwrap() }
     }
 
-    /// A node's chain for the key of a request, and that key's fingerprint.
+    /// Issues a node certificate for `csr`, and returns its chain and the key's fingerprint.
     pub(crate) fn issue(
         &self,
         csr: &[u8],

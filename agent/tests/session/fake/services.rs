@@ -1,4 +1,4 @@
-//! What a scripted server answers.
+//! The gRPC services of a fake server.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -144,8 +144,8 @@ impl Service {
     }
 }
 
-/// As a real server would: the statement answers the challenge and is signed with the key of the
-/// request.
+/// Verifies, like a real server, that the statement matches the challenge and is signed with the
+/// CSR's key.
 fn check(proof: &enrolment::Proof) -> Result<(enrolment::Statement, Vec<u8>), Status> {
     let read =
         enrolment::Statement::decode(proof.statement.as_slice()).map_err(|_| Status::invalid_argument("statement"))?;
@@ -205,7 +205,7 @@ impl JoinService for Service {
         let (service, mut heard) = (self.clone(), request.into_inner());
         tokio::spawn(async move {
             tokio::select! {
-                // What ends here is seen by the agent as a closed stream.
+                // The agent sees any result here as a closed stream.
                 end = service.attached(&node, &mut heard, &say) => drop(end),
                 () = service.stop.cancelled() => {}
             }
@@ -304,7 +304,7 @@ impl Service {
     }
 }
 
-/// Records a report; `true`: and forgets to say so.
+/// Records a report. Returns `true` if its acknowledgement should be dropped.
 fn record(world: &mut World, id: &str, report: join::Report) -> bool {
     let end = matches!(report.outcome(), join::Outcome::Succeeded | join::Outcome::Failed);
     if report.outcome() == join::Outcome::Succeeded {

@@ -1,4 +1,5 @@
-//! Accepts TLS connections for tonic, which has no TLS of its own here, and says whose they are.
+//! Accepts TLS connections for tonic, which is built without TLS here, and exposes each client's
+//! identity.
 
 use std::io;
 use std::pin::Pin;
@@ -38,7 +39,7 @@ pub(crate) fn incoming(
             let Ok((tcp, _)) = tcp else { return };
             let (acceptor, accepted) = (acceptor.clone(), accepted.clone());
             tokio::spawn(async move {
-                // A caller that is not let in is no error of the listener.
+                // A rejected client must not stop the listener.
                 if let Ok(tls) = acceptor.accept(tcp).await {
                     drop(accepted.send(Ok(Io(tls))).await);
                 }

@@ -1,4 +1,4 @@
-//! What follows from a list of fields: the struct, its JSON, its bounds and its rows.
+//! The `fields!` macro, which generates a struct with its JSON form, size limits and display rows.
 
 use std::collections::BTreeMap;
 
@@ -6,24 +6,25 @@ use super::{Dropped, Finding};
 use crate::certificates::CertificateEnd;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 
-/// A label and a value, as people see them. The value is the machine's own text: whoever prints it
-/// must make control characters and invisible ones harmless.
+/// A label and a value for display. The value is untrusted, so callers must escape control and
+/// invisible characters before printing it.
 pub type Row = (&'static str, String);
 
-/// Whether a value tells which machine this is, or whose. `muster support --anonymous` puts a
-/// stand-in for each value that does.
+/// Whether a value identifies a machine or its owner. `muster support --anonymous` replaces such
+/// values with pseudonyms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Identifies {
-    /// Many machines of many owners have the same value.
+    /// The value is not identifying.
     No,
-    /// It is a host name. Its domains get stand-ins too.
+    /// The value is a host name. Its domains are replaced too.
     Host,
-    /// It does. Stand-ins begin with this word: `serial-1`.
+    /// The value is identifying. Its pseudonyms start with this prefix, as in `serial-1`.
     As(&'static str),
 }
 
-/// Defines a struct of claims. Each field is written `name: Type = (label, Identifies)`. A field
-/// with an empty label has no row. A third item is shown in place of a value that is set.
+/// Defines a struct of self-reported values. Each field is written `name: Type = (label,
+/// Identifies)`. A field with an empty label is not displayed. An optional third item is displayed
+/// instead of the value when the field is set.
 macro_rules! fields {
     ($(#[$doc:meta])* pub struct $name:ident {
         $($(#[$field_doc:meta])* $field:ident: $type:ty = ($label:literal, $identifies:expr $(, $words:literal)?),)*
@@ -40,7 +41,7 @@ macro_rules! fields {
         }
 
         impl $name {
-            /// What people see of it, in the order of the fields. Empty fields are left out.
+            /// Returns the display rows in field order, omitting empty fields.
             #[must_use]
             pub fn rows(&self) -> Vec<Row> {
                 let mut rows: Vec<Row> = Vec::new();
@@ -51,14 +52,14 @@ macro_rules! fields {
                 rows
             }
 
-            /// Each of its values, and whether that identifies a machine. Of a map it gives the
-            /// values, and not the keys.
+            /// Returns each string value and whether it identifies a machine. Map keys are not
+            /// included.
             pub fn identities(&self) -> impl Iterator<Item = (Identifies, &str)> {
                 self.values().flat_map(|(kind, value)| value.own_texts().into_iter().map(move |text| (kind, text)))
             }
 
-            /// The same within the bounds of the state. Lists and texts that are too long are cut,
-            /// so that a machine can't fill every server's memory.
+            /// Truncates lists and strings to the limits of the replicated state, so that a machine
+            /// cannot exhaust the servers' memory.
             #[must_use]
             pub fn bounded(self) -> Self {
                 self.cut(STORED_LIST_MAX)
@@ -77,25 +78,25 @@ macro_rules! fields {
 }
 pub(super) use fields;
 
-/// A type that a field may have.
+/// A type that can be used for a field in `fields!`.
 pub(super) trait Value {
-    /// The text of each of its rows. Most types have one row.
+    /// Returns the text of each display row. Most types have one row.
     fn shown(&self) -> Vec<String>;
 
-    /// Every text in it.
+    /// Returns all strings in the value.
     fn texts(&self) -> Vec<&str>;
 
-    /// The texts that may identify a machine.
+    /// Returns the strings that may identify a machine.
     fn own_texts(&self) -> Vec<&str> {
         self.texts()
     }
 
-    /// How many entries it has, if it is a list.
+    /// Returns the number of entries in a collection, or 1 for other types.
     fn entries(&self) -> usize {
         1
     }
 
-    /// Cuts lists to `list_max` entries, and texts to their bounds.
+    /// Truncates lists to `list_max` entries and strings to their length limits.
     fn cut(&mut self, list_max: usize);
 }
 
@@ -115,7 +116,7 @@ impl Value for String {
     }
 }
 
-/// Types that have no text in them, and a fixed size.
+/// Implements `Value` for fixed-size types that contain no strings.
 macro_rules! fixed_size {
     ($($type:ty: $shown:expr),*) => {$(
         impl Value for $type {
@@ -208,7 +209,7 @@ impl Value for CertificateEnd {
     }
 }
 
-/// Each finding has a row of its own, and a longer text than other claims.
+/// Each finding has its own row, and its message may be longer than other reported values.
 impl Value for Vec<Finding> {
     fn shown(&self) -> Vec<String> {
         let weight = |finding: &Finding| if finding.fatal { "holds the join back" } else { "warning" };

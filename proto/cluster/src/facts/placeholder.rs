@@ -1,10 +1,11 @@
-//! Values that makers leave in firmware, and people in inventories, where there is nothing to tell.
+//! Detects placeholder values in firmware and inventories.
 
-/// One per line. They are compared ignoring case, surrounding spaces and a final dot. Add new ones
-/// to that file.
+/// Known placeholders, one per line. Matching ignores case, surrounding whitespace and a trailing
+/// period.
 const PLACEHOLDERS: &str = include_str!("placeholders.txt");
 
-/// Whether a serial number, UUID, MAC address or name of a product tells nothing about a machine.
+/// Returns whether a serial number, UUID, MAC address or product name is a placeholder instead of a
+/// real value.
 #[must_use]
 pub fn is_placeholder(value: &str) -> bool {
     let plain = value.trim().trim_end_matches('.').to_lowercase();

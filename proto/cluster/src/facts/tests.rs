@@ -1,4 +1,4 @@
-//! Bounds, cleaning and rows of what machines tell.
+//! Tests for the limits, normalisation and display of machine facts.
 
 use serde_json::json;
 
@@ -10,13 +10,13 @@ fn finding(check: &str, fatal: bool) -> Finding {
 }
 
 #[test]
-fn json_has_the_names_that_scripts_read_and_nothing_that_is_empty() {
+fn json_uses_camel_case_and_omits_empty_fields() {
     let facts = Facts { uuid: "u".into(), board_serial: "b".into(), ephemeral_state: true, ..Facts::default() };
     assert_eq!(json!(facts), json!({ "uuid": "u", "boardSerial": "b", "ephemeralState": true }));
 }
 
 #[test]
-fn what_a_newer_agent_tells_is_passed_over_but_the_state_does_not_read_it() {
+fn unknown_fields_are_ignored_only_by_tolerant_parser() {
     let told = r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
     let report: Preflight = crate::json::from_newer(told).unwrap();
     assert_eq!((report.kernel.as_str(), report.passes()), ("6.1", false));
@@ -25,7 +25,7 @@ fn what_a_newer_agent_tells_is_passed_over_but_the_state_does_not_read_it() {
 }
 
 #[test]
-fn a_server_spells_marks_in_one_way_and_takes_no_sentence_for_a_day_or_a_token() {
+fn accepted_facts_are_normalised_and_sanitised() {
     let told = Facts {
         uuid: " 7A0F\n".into(),
         hostname: "N1".into(),
@@ -43,7 +43,7 @@ fn a_server_spells_marks_in_one_way_and_takes_no_sentence_for_a_day_or_a_token()
 }
 
 #[test]
-fn a_server_refuses_a_long_text_a_long_list_and_facts_that_are_long_together() {
+fn oversized_facts_are_rejected() {
     let long = || "x".repeat(TEXT_MAX + 1);
     for (facts, why) in [
         (json!({ "product": long() }), "a hardware fact is longer"),
@@ -60,7 +60,7 @@ fn a_server_refuses_a_long_text_a_long_list_and_facts_that_are_long_together() {
 }
 
 #[test]
-fn the_state_cuts_every_text_and_list() {
+fn bounded_truncates_all_strings_and_lists() {
     let long = || "é".repeat(CLAIM_MAX);
     let facts = Facts {
         asset: long(),
@@ -76,7 +76,7 @@ fn the_state_cuts_every_text_and_list() {
 }
 
 #[test]
-fn warnings_do_not_push_out_what_holds_a_machine_back_and_the_server_sets_the_offset() {
+fn accepted_report_keeps_fatal_findings_and_sets_clock_offset() {
     let mut findings = vec![finding("Swap", false); LIST_MAX];
     findings.push(Finding { message: "x".repeat(TEXT_MAX + 1), ..finding("Leftovers", true) });
     let report = Preflight { findings, agent_unix_ms: 400, clock_offset_ms: 7, ..Preflight::default() }.accepted(1000);
@@ -85,7 +85,7 @@ fn warnings_do_not_push_out_what_holds_a_machine_back_and_the_server_sets_the_of
 }
 
 #[test]
-fn rows_show_what_is_set_and_has_a_label() {
+fn rows_omit_empty_and_unlabelled_fields() {
     let report = Preflight {
         agent_unix_ms: 1,
         swap_on: true,
@@ -105,7 +105,7 @@ fn rows_show_what_is_set_and_has_a_label() {
 }
 
 #[test]
-fn each_value_says_whether_it_identifies_a_machine() {
+fn identities_classify_each_value() {
     let facts = json!({ "hostname": "n1", "product": "box", "macs": ["a", "b"], "labels": { "site": "rome" } });
     let facts: Facts = serde_json::from_value(facts).unwrap();
     let told: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();

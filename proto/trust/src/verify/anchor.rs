@@ -1,4 +1,4 @@
-//! What a caller trusts: the fleet root, known whole or by the pin of its key.
+//! A client's trust anchor: the fleet root, given as a certificate or as a pin.
 
 use rustls_pki_types::{CertificateDer, UnixTime};
 
@@ -7,10 +7,10 @@ use crate::verify::chain::check_dates;
 use crate::verify::error::VerifyError;
 use crate::x509;
 
-/// What a caller trusts.
+/// The trust anchor against which a client verifies servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Anchor {
-    /// The SHA-256 of the fleet root's key; the root itself comes with the server's chain.
+    /// The SHA-256 of the fleet root's key. The root certificate is taken from the server's chain.
     Pin(Pin),
     /// The fleet root certificate. Only its key is compared, because the certificate may have been
     /// reissued since.
@@ -18,8 +18,8 @@ pub enum Anchor {
 }
 
 impl Anchor {
-    /// The root that this anchor stands for. `shown` are the certificates that the server sent
-    /// after its leaf.
+    /// Finds the root certificate that matches this anchor in `shown`, the certificates that the
+    /// server sent after its leaf.
     pub(super) fn root<'a>(
         &self,
         shown: &'a [CertificateDer<'a>],
@@ -34,7 +34,7 @@ impl Anchor {
         if !parsed.is_ca() {
             return Err(VerifyError::AnchorNotCa);
         }
-        // webpki takes an anchor as given; its dates are checked here.
+        // webpki does not check the validity period of a trust anchor.
         check_dates(&parsed, now)?;
         Ok(root)
     }
@@ -64,8 +64,8 @@ fn pinned<'a>(wanted: Pin, shown: &'a [CertificateDer<'a>]) -> Result<&'a Certif
     }
 }
 
-/// Whether the certificate is its own issuer and is signed by its own key. Only then do its dates
-/// and constraints come from the holder of the pinned key.
+/// Returns whether the certificate is its own issuer and is signed by its own key. Only then do its
+/// dates and constraints come from the holder of the pinned key.
 pub(super) fn is_self_signed(certificate: &x509_parser::prelude::X509Certificate<'_>) -> bool {
     certificate.subject().as_raw() == certificate.issuer().as_raw() && certificate.verify_signature(None).is_ok()
 }

@@ -26,8 +26,8 @@ pub struct CallerVerifier {
 }
 
 impl CallerVerifier {
-    /// Accepts the clients that `check` accepts. Its arguments are the leaf, the rest of the chain,
-    /// and the time.
+    /// Creates a verifier that accepts a client if `check` succeeds. `check` receives the leaf, the
+    /// rest of the chain and the current time.
     pub fn new(
         check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>], UnixTime) -> Result<Peer, VerifyError>
         + Send

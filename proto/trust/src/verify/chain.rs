@@ -1,4 +1,4 @@
-//! The path from a leaf to one anchor, and what every verifier asks of it.
+//! Certificate path validation shared by all verifiers.
 
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
@@ -7,12 +7,11 @@ use x509_parser::prelude::X509Certificate;
 
 use crate::verify::error::VerifyError;
 
-/// Leaf, intermediate and root, with room for a root rotation. Longer chains are rejected to limit
-/// the work that an attacker can cause.
+/// The maximum chain length: leaf, intermediate and root, with room for a root rotation. The limit
+/// bounds the work that an attacker can cause.
 const CHAIN_CERTIFICATES_MAX: usize = 8;
 
-/// The extended key usage that this end needs. It must be present in the leaf and in its
-/// intermediate.
+/// The required extended key usage. It must be present in both the leaf and its intermediate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Usage {
     Server,
@@ -36,12 +35,12 @@ impl Usage {
     }
 }
 
-/// What a leaf must chain to.
+/// The requirements for a certificate path.
 pub(super) struct Target<'a> {
     pub(super) anchors: &'a [TrustAnchor<'a>],
     pub(super) name: &'static str,
     pub(super) usage: Usage,
-    /// Certificates between leaf and anchor.
+    /// The exact number of certificates between the leaf and the anchor.
     pub(super) intermediates: usize,
 }
 
@@ -52,7 +51,7 @@ pub(super) fn check_length(shown: usize) -> Result<(), VerifyError> {
     Ok(())
 }
 
-/// Verifies that `leaf` leads up to one of the target's anchors.
+/// Verifies that `leaf` chains to one of the target's anchors.
 pub(super) fn check_path(
     leaf: &CertificateDer<'_>,
     intermediates: &[CertificateDer<'_>],

@@ -1,4 +1,4 @@
-//! Which check failed.
+//! Certificate verification errors.
 
 use muster_common::errors::causes;
 use std::error::Error as StdError;
@@ -13,25 +13,25 @@ use crate::pin::Pin;
 use crate::spiffe::{Role, SpiffeError};
 use crate::x509::{self, NotACertificate};
 
-/// Why a peer's certificate was rejected. `Debug` equals `Display`, because rustls prints the cause
-/// of a failed handshake with `Debug`.
+/// The reason why a peer's certificate was rejected. `Debug` prints the same as `Display`, because
+/// rustls formats the cause of a failed handshake with `Debug`.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
-    /// The peer showed nothing.
+    /// The peer presented no certificate.
     #[error("the peer showed no certificate")]
     NoCertificate,
-    /// A longer chain than any fleet has.
+    /// The chain exceeds the maximum length.
     #[error("the peer showed {count} certificates, more than the {max} that are allowed")]
     ChainTooLong {
-        /// Certificates shown.
+        /// The number of certificates presented.
         count: usize,
-        /// Most that are looked at.
+        /// The maximum number allowed.
         max: usize,
     },
-    /// A certificate that cannot be read.
+    /// A certificate is malformed.
     #[error("a certificate in the chain cannot be read")]
     Unreadable(#[from] NotACertificate),
-    /// No self-signed certificate of the chain has the pinned key.
+    /// No self-signed certificate in the chain has the pinned key.
     #[error(
         "the pin does not match: wanted {wanted}, the server showed {}; \
          {}",
@@ -39,26 +39,26 @@ pub enum VerifyError {
         mismatch(.seen)
     )]
     PinMismatch {
-        /// The pin this machine was given.
+        /// The expected pin.
         wanted: Pin,
-        /// Pins of the self-signed certificates that the server showed.
+        /// The pins of the self-signed certificates that the server presented.
         seen: Vec<Pin>,
     },
-    /// The pinned key is that of a certificate which is not a root.
+    /// The pinned key belongs to a certificate that is not a root.
     #[error(
         "the pinned key {wanted} belongs to a certificate that is not self-signed; pin the fleet's root, as `muster pin` prints it"
     )]
     PinOfNonRoot {
-        /// The pin this machine was given.
+        /// The expected pin.
         wanted: Pin,
     },
-    /// Two certificates with the pinned key: which one was meant cannot be known.
+    /// Several self-signed certificates have the pinned key.
     #[error("{count} self-signed certificates with the pinned key were shown, exactly one is allowed")]
     PinAmbiguous {
         /// The number of self-signed certificates with the pinned key.
         count: usize,
     },
-    /// The anchor is no certificate authority.
+    /// The trust anchor is not a CA certificate.
     #[error("the anchor is not a certificate authority")]
     AnchorNotCa,
     /// The leaf, an intermediate or the anchor has expired.
@@ -68,9 +68,9 @@ pub enum VerifyError {
         x509::date(*now_s)
     )]
     Expired {
-        /// Seconds since 1970 at the check.
+        /// The time of the check, in seconds since the Unix epoch.
         now_s: u64,
-        /// Last second of the certificate.
+        /// The certificate's expiry time, in seconds since the Unix epoch.
         not_after_s: u64,
     },
     /// The leaf, an intermediate or the anchor is not valid yet.
@@ -80,15 +80,15 @@ pub enum VerifyError {
         x509::date(*not_before_s)
     )]
     NotYetValid {
-        /// Seconds since 1970 at the check.
+        /// The time of the check, in seconds since the Unix epoch.
         now_s: u64,
-        /// First second of the certificate.
+        /// The start of the certificate's validity, in seconds since the Unix epoch.
         not_before_s: u64,
     },
-    /// The extended key usage is missing or another.
+    /// The required extended key usage is missing.
     #[error("the certificate may not be used for {wanted}")]
     WrongUsage {
-        /// The usage this end needs.
+        /// The required usage.
         wanted: &'static str,
     },
     /// The leaf does not chain to the anchor.
@@ -99,63 +99,63 @@ pub enum VerifyError {
         /// webpki's description of the first failure.
         cause: String,
     },
-    /// Not leaf, intermediate, root.
+    /// The path does not have exactly one intermediate between the leaf and the root.
     #[error(
         "the certificate must be issued by one intermediate under the fleet root, here are {intermediates} between them"
     )]
     Depth {
-        /// Certificates found between leaf and root.
+        /// The number of certificates between the leaf and the root.
         intermediates: usize,
     },
-    /// A server that is no member of the fleet any more.
+    /// The server was removed from the fleet.
     #[error("server {server} was removed from the fleet")]
     Removed {
-        /// Its id.
+        /// The server ID.
         server: String,
     },
-    /// A valid certificate for another key than the one recorded for that server.
+    /// The certificate is valid, but its key differs from the one recorded for that server.
     #[error(
         "the certificate names server {server} but has another key: the fleet's CA key is compromised, so run \
          `muster authority rotate`"
     )]
     WrongKey {
-        /// The id in the certificate.
+        /// The server ID in the certificate.
         server: String,
     },
-    /// No identity in the leaf.
+    /// The leaf has no valid SPIFFE ID.
     #[error("the certificate carries no identity: {0}")]
     Identity(#[from] SpiffeError),
-    /// An identity of another role.
+    /// The certificate has the wrong role.
     #[error("the certificate is that of a {seen}, a {wanted} is needed here")]
     WrongRole {
-        /// The role needed here.
+        /// The required role.
         wanted: Role,
         /// The role in the certificate.
         seen: Role,
     },
-    /// An identity of another fleet.
+    /// The certificate belongs to another fleet.
     #[error("the certificate belongs to fleet {seen}, this is {wanted}")]
     WrongFleet {
-        /// The fleet needed here.
+        /// The expected fleet ID.
         wanted: String,
-        /// The fleet in the certificate.
+        /// The fleet ID in the certificate.
         seen: String,
     },
-    /// Another server than the one addressed.
+    /// The responding server is not the one that was dialled.
     #[error("server {wanted} was called, server {seen} answered")]
     WrongServer {
-        /// The id that was called.
+        /// The expected server ID.
         wanted: String,
-        /// The id that answered.
+        /// The server ID in the certificate.
         seen: String,
     },
     /// A learner signed or answered where a voter is required.
     #[error("the server is a learner: only voters serve agents and users")]
     NotAVoter,
-    /// The signature is not by the key of the certificate that came with it.
+    /// The signature does not match the accompanying certificate.
     #[error("the signature is not the one of the server that is named")]
     Signature,
-    /// The anchors of a listener cannot be used.
+    /// No trust anchor is configured.
     #[error("a listener needs at least one intermediate to anchor on")]
     NoAnchor,
 }
@@ -167,7 +167,7 @@ fn list(pins: &[Pin]) -> String {
     pins.iter().map(Pin::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// What a pin that does not match means. Every server of Muster shows its fleet's root.
+/// Returns a hint for a pin mismatch. Every Muster server presents its fleet's root.
 fn mismatch(seen: &[Pin]) -> &'static str {
     if seen.is_empty() {
         return "this is no Muster server. Check the port, and let proxies and load balancers pass TLS through";
@@ -183,7 +183,7 @@ impl fmt::Debug for VerifyError {
 }
 
 impl VerifyError {
-    /// If the certificate is expired or not yet valid: a time at which it is valid.
+    /// Returns a time at which the certificate is valid, if it is expired or not yet valid.
     pub(super) fn when_valid(&self) -> Option<UnixTime> {
         let then_s = match self {
             Self::Expired { not_after_s, .. } => *not_after_s,
@@ -193,8 +193,8 @@ impl VerifyError {
         Some(UnixTime::since_unix_epoch(Duration::from_secs(then_s)))
     }
 
-    /// If the certificate is expired or not yet valid: the date on this machine's clock, such as
-    /// `2016-12-19`.
+    /// Returns this machine's date, such as `2016-12-19`, if the certificate is expired or not yet
+    /// valid.
     #[must_use]
     pub fn day_of_clock(&self) -> Option<String> {
         match self {
@@ -203,11 +203,11 @@ impl VerifyError {
         }
     }
 
-    /// Finds the reason in the error of a failed connection, however deep tonic, tokio or rustls
-    /// wrapped it.
+    /// Extracts the verification error from a connection error, however deeply tonic, tokio or
+    /// rustls wrapped it.
     ///
-    /// Expired and not yet valid certificates are found too, although rustls keeps its own form of
-    /// them so that the other end gets the alert "certificate expired".
+    /// This includes expired and not yet valid certificates, which are converted to rustls's own
+    /// errors so that the peer receives the "certificate expired" alert.
     pub fn find(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
         causes(error).find_map(Self::in_one)
     }

@@ -25,11 +25,11 @@ pub struct RoleVerifier {
 }
 
 impl RoleVerifier {
-    /// Admits `role` of `fleet`, certified by one of `intermediates` (one, or two while the
-    /// intermediate is rotated).
+    /// Creates a verifier that accepts `role` in `fleet`, issued by one of `intermediates`. There
+    /// is 1 intermediate, or 2 during a rotation.
     ///
     /// # Errors
-    /// If there is no intermediate, or one cannot be read or is no certificate authority.
+    /// Fails if `intermediates` is empty, or contains a malformed or non-CA certificate.
     pub fn new(role: Role, fleet: &str, intermediates: Vec<CertificateDer<'static>>) -> Result<Self, VerifyError> {
         if intermediates.is_empty() {
             return Err(VerifyError::NoAnchor);
@@ -38,11 +38,11 @@ impl RoleVerifier {
         Ok(Self { role, fleet: fleet.to_owned(), intermediates, anchors, provider: provider() })
     }
 
-    /// Verifies a client's certificate. It must be signed by an anchored intermediate itself; what
-    /// the client sent after it is not looked at.
+    /// Verifies a client certificate, which must be signed directly by one of the intermediates.
+    /// The rest of the client's chain is ignored.
     ///
     /// # Errors
-    /// The first check that failed.
+    /// Returns the error of the first failed check.
     pub fn check(&self, leaf: &CertificateDer<'_>, now: UnixTime) -> Result<Peer, VerifyError> {
         let mut refusal = VerifyError::NoAnchor;
         for anchor in &self.anchors {
@@ -58,15 +58,15 @@ impl RoleVerifier {
         Err(refusal)
     }
 
-    /// As [`RoleVerifier::check`], for a server that has a record of what the fleet has issued.
-    /// `is_recorded` is asked whether that record has, for a key, exactly this leaf from exactly
-    /// this intermediate. If so, the leaf's signature is not computed again. Its dates and identity
-    /// are checked, and the handshake still proves the key.
+    /// Verifies a client certificate like [`RoleVerifier::check`], but skips signature verification
+    /// for certificates that the fleet has recorded. `is_recorded` returns whether exactly this
+    /// leaf and intermediate are recorded for the key. The validity period and identity are still
+    /// checked, and the handshake still proves possession of the key.
     ///
     /// The record must be as trustworthy as the source of the intermediates.
     ///
     /// # Errors
-    /// As for [`RoleVerifier::check`].
+    /// See [`RoleVerifier::check`].
     pub fn check_with_record(
         &self,
         leaf: &CertificateDer<'_>,

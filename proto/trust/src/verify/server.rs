@@ -1,5 +1,5 @@
-//! Verifies that a server belongs to the caller's fleet, and whether it is a voter. Used by agents,
-//! the command line, and hosts that join as servers.
+//! Verifies that a server belongs to the caller's fleet, and optionally that it is a voter. Used by
+//! agents, the CLI and joining servers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,8 +19,8 @@ use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
 use crate::verify::tls13_signatures;
 
-/// Lets a caller talk only to a server of the anchored fleet. The name or address that was dialled
-/// does not matter: a server's identity is its SPIFFE id.
+/// Verifies that a server belongs to the anchored fleet. The dialled name or address is ignored,
+/// because a server is identified by its SPIFFE ID.
 #[derive(Debug, Clone)]
 pub struct ServerVerifier {
     anchors: Vec<Anchor>,
@@ -34,14 +34,14 @@ pub struct ServerVerifier {
 }
 
 impl ServerVerifier {
-    /// Any server of the fleet that `anchor` names.
+    /// Creates a verifier that accepts any server that chains to `anchor`.
     pub fn new(anchor: Anchor) -> Self {
         let (fleet, server, removed, keys, voters_only, at_any_time) = Default::default();
         Self { anchors: vec![anchor], fleet, server, removed, keys, voters_only, at_any_time, provider: provider() }
     }
 
-    /// The verifier for a machine or operator of `fleet`: accepts that fleet's servers, except
-    /// `removed`.
+    /// Creates a verifier for a machine or user of `fleet`. It accepts all of that fleet's servers
+    /// except `removed`.
     pub fn of_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
@@ -57,7 +57,7 @@ impl ServerVerifier {
     /// Checks that an already verified server is a voter of this fleet and was not removed.
     ///
     /// # Errors
-    /// The first check that failed.
+    /// Returns the error of the first failed check.
     pub fn check_voter(&self, peer: &Peer) -> Result<(), VerifyError> {
         self.check_identity(peer)?;
         if peer.votes { Ok(()) } else { Err(VerifyError::NotAVoter) }
@@ -71,41 +71,40 @@ impl ServerVerifier {
         self
     }
 
-    /// Only servers with this fleet id. A restored fleet keeps its root but has a new id.
+    /// Accepts only servers with this fleet ID. A restored fleet keeps its root but has a new ID.
     #[must_use]
     pub fn expecting_fleet(mut self, fleet: &str) -> Self {
         self.fleet = Some(fleet.to_owned());
         self
     }
 
-    /// Only the server with this id, as peers must ask for: a wrong address may reach the wrong
-    /// member.
+    /// Accepts only the server with this ID. Peers need this because a stale address may reach the
+    /// wrong member.
     #[must_use]
     pub fn expecting_server(mut self, id: &str) -> Self {
         self.server = Some(id.to_owned());
         self
     }
 
-    /// None of these servers, by their ids: they were removed from the fleet, and their
-    /// certificates may not have run out yet.
+    /// Rejects the removed servers with these IDs, whose certificates may not have expired yet.
     #[must_use]
     pub fn refusing(mut self, removed: impl IntoIterator<Item = String>) -> Self {
         self.removed = removed.into_iter().collect();
         self
     }
 
-    /// Requires each of these servers, by id, to present its identity key. A removed voter still
-    /// has the CA key, and can certify its own key under any id.
+    /// Requires each of these servers, by ID, to present its identity key. A removed voter still
+    /// has the CA key, and could certify its own key under any ID.
     #[must_use]
     pub fn pinning(mut self, keys: impl IntoIterator<Item = (String, Pin)>) -> Self {
         self.keys = keys.into_iter().collect();
         self
     }
 
-    /// Checks that an already verified server has the key that is pinned for its id, if any is.
+    /// Checks that an already verified server has the key pinned for its ID, if there is one.
     ///
     /// # Errors
-    /// [`VerifyError::WrongKey`].
+    /// Returns [`VerifyError::WrongKey`] if the key differs.
     pub fn check_key(&self, peer: &Peer) -> Result<(), VerifyError> {
         let server = peer.spiffe.id();
         match self.keys.get(server) {
@@ -123,10 +122,10 @@ impl ServerVerifier {
         self
     }
 
-    /// Verifies a presented chain: `leaf` and what came after it, in any order.
+    /// Verifies a presented chain: `leaf`, and the `rest` of the certificates in any order.
     ///
     /// # Errors
-    /// The first check that failed.
+    /// Returns the error of the first failed check.
     pub fn check(
         &self,
         leaf: &CertificateDer<'_>,
@@ -215,7 +214,7 @@ impl CurrentVerifier {
         Self(Arc::new(current))
     }
 
-    /// The verifier that counts at this moment.
+    /// Returns the current verifier.
     pub fn get(&self) -> ServerVerifier {
         (self.0)()
     }

@@ -1,4 +1,4 @@
-//! Root rotation: how a client that trusts the old root learns the new one.
+//! Root CA rotation: lets a client that trusts the old root discover the new one.
 
 use rustls_pki_types::CertificateDer;
 
@@ -6,8 +6,8 @@ use crate::pin::Pin;
 use crate::verify::anchor::is_self_signed;
 use crate::x509;
 
-/// Common name of the certificate in which a root signs the key of its successor. No intermediate
-/// has this name, so the holder of an intermediate's key cannot introduce a new root.
+/// The common name of the cross-certificate in which a root signs its successor's key. No
+/// intermediate has this name, so the holder of an intermediate's key cannot introduce a new root.
 pub const SUCCESSOR: &str = "muster fleet root successor";
 
 /// Returns the successor of the root with this pin. `shown` must contain both roots, and the old
@@ -18,7 +18,7 @@ pub fn successor(pin: Pin, shown: &[CertificateDer<'_>]) -> Option<CertificateDe
     let is_named = |certificate: &x509_parser::prelude::X509Certificate<'_>| {
         certificate.subject().iter_common_name().any(|name| name.as_str() == Ok(SUCCESSOR))
     };
-    // Most chains have no successor, and then no signature is computed.
+    // Most chains have no successor, so return before verifying any signature.
     parsed.iter().find(|(_, certificate)| is_named(certificate))?;
     let (_, old) = parsed.iter().find(|(_, root)| pin_of(root) == pin && is_self_signed(root))?;
     let (_, word) = parsed.iter().find(|(_, certificate)| {

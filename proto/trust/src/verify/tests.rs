@@ -1,4 +1,4 @@
-//! Every way that was thought of to pass for somebody else.
+//! Tests that impersonation attempts are rejected.
 
 mod handshake;
 mod role;

@@ -1,4 +1,4 @@
-//! `muster audit …`.
+//! Arguments of `muster audit`.
 
 use std::path::PathBuf;
 
@@ -6,33 +6,33 @@ use clap::{Args, Subcommand};
 
 use super::values;
 
-/// Commands on the audit log.
+/// Subcommands of `muster audit`.
 #[derive(Debug, Subcommand)]
 pub enum AuditCommand {
-    /// Who did what, and who was given which secret
+    /// List audit records of user actions and issued secrets
     #[command(visible_alias = "ls")]
     List(ListAuditArgs),
-    /// All of it as lines of JSON, for a file: the last line is signed by a server
+    /// Export the whole log as JSON Lines; a server signs the last line
     Export,
-    /// Find an edited, removed, moved or cut line in an exported file; calls no server
+    /// Check an export offline for edited, removed, reordered or truncated lines
     Verify(VerifyAuditArgs),
 }
 
-/// A part of the log.
+/// Arguments of `muster audit list`.
 #[derive(Debug, Args)]
 pub struct ListAuditArgs {
-    /// Only since then: a duration such as 90d, or a time in UTC, 2026-12-01 or 2026-12-01T08:00
+    /// Start time: a duration such as 90d, or a UTC time (2026-12-01, 2026-12-01T08:00)
     #[arg(long, value_parser = values::Since::parse, value_name = "WHEN", default_value = "7d")]
     pub since: values::Since,
 }
 
-/// An export to check.
+/// Arguments of `muster audit verify`.
 #[derive(Debug, Args)]
 pub struct VerifyAuditArgs {
-    /// The file; - for standard input
+    /// Exported audit log; - for standard input
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Pin of the fleet, sha256:… [default: that of the context]
+    /// Pin of the fleet's root CA, sha256:… [default: the context's pin]
     #[arg(long, value_name = "PIN")]
     pub ca: Option<String>,
 }

@@ -1,72 +1,70 @@
-//! `muster backup …` and `muster restore …`.
+//! Arguments of `muster backup` and `muster restore`.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-/// A backup to make, or one to look at.
+/// Arguments of `muster backup`.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct BackupArgs {
-    /// What to do instead of making one
+    /// The subcommand to run instead of creating a backup.
     #[command(subcommand)]
     pub command: Option<BackupCommand>,
-    /// File to make; one that is there is never overwritten
+    /// Backup file to create; an existing file is never overwritten
     #[arg(required = true, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// Leave out the newest snapshot of each cluster's etcd
+    /// Omit the latest etcd snapshot of each cluster
     #[arg(long)]
     pub no_snapshots: bool,
-    /// What will open it.
+    /// The key file or passphrase that protects the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
 }
 
-/// Commands on backups that are there.
+/// Subcommands of `muster backup`.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
-    /// Check that a backup is whole, and with its key that it opens; calls no server
+    /// Verify a backup's integrity offline and, given its key, that it decrypts
     Verify(VerifyBackupArgs),
 }
 
-/// A backup to check.
+/// Arguments of `muster backup verify`.
 #[derive(Debug, Args)]
 pub struct VerifyBackupArgs {
-    /// The backup
+    /// Backup file to verify
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The key file or passphrase that opens the backup.
+    /// The key file or passphrase that decrypts the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
 }
 
-/// What opens a backup. Without either, a passphrase is asked for.
+/// The source of a backup's key. If neither option is set, the CLI prompts for a passphrase.
 #[derive(Debug, Clone, Default, Args)]
 pub struct BackupKeyArgs {
-    /// Key file (32 bytes or 64 hexadecimal digits, mode 0600); `muster backup` makes one if it is
-    /// missing
+    /// Key file (32 bytes or 64 hex digits, mode 0600); `muster backup` creates it if missing
     #[arg(long, value_name = "FILE", conflicts_with = "passphrase_file")]
     pub key_file: Option<PathBuf>,
-    /// File (mode 0600) with a passphrase in its first line; - for standard input
+    /// File (mode 0600) with the passphrase on its first line; - for standard input
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
 }
 
-/// A backup to go on from.
+/// Arguments of `muster restore`.
 #[derive(Debug, Clone, Args)]
 pub struct RestoreArgs {
-    /// The backup
+    /// Backup file to restore
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The key file or passphrase that opens the backup.
+    /// The key file or passphrase that decrypts the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
-    /// Settings of the server that goes on with it [default: /etc/muster/server.toml, if it is
-    /// there]
-    // As for `serve`.
+    /// Configuration file of the restored server [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Empty data directory to fill, instead of the one that the settings name
+    /// Empty data directory to restore into, instead of the configured one
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! `muster cluster …`, `muster join-command` and `muster etcd …`.
+//! Arguments of `muster cluster`, `muster join-command` and `muster etcd`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,83 +9,91 @@ use muster_kubeadm::link_rbac::Subject;
 
 use super::values;
 
-/// Commands on clusters.
+/// Subcommands of `muster cluster`.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Make a cluster's PKI, pin and settings before any machine exists
+    /// Create a cluster's PKI, pin and configuration before any machine joins
     Create(CreateArgs),
-    /// Extend a cluster that Muster did not make, by a kubeconfig; with its PKI also by control
-    /// planes
+    /// Import an existing cluster so that Muster can add nodes to it
+    ///
+    /// A kubeconfig is enough to add workers. Adding control planes also requires the cluster's
+    /// PKI.
     Import(ImportArgs),
-    /// Create or change a cluster from a file; prints a line to paste per machine that is known by
-    /// name
+    /// Create or update a cluster from a file
+    ///
+    /// Prints an enrolment command for each named node in a pool with `bound` admission.
     Apply(ApplyArgs),
-    /// Replace the kubeconfig by which a cluster was brought in
+    /// Replace the kubeconfig of an imported cluster
     Credentials(CredentialsArgs),
-    /// Print what joining nodes need in a cluster that was brought in, for kubectl apply -f -
+    /// Print the RBAC objects that nodes need to join an imported cluster
+    ///
+    /// Pipe the output to `kubectl apply -f -`.
     Rbac {
-        /// Name or id
+        /// Cluster name or ID
         name: String,
-        /// Also what the kubeconfig's own user needs, and an admission policy that holds it to
-        /// that: user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME
+        /// Also print least-privilege RBAC for the kubeconfig's user
+        ///
+        /// Includes an admission policy that restricts the user to what Muster needs. Specify the
+        /// user as user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME.
         #[arg(long, value_name = "WHO")]
         link: Option<Subject>,
     },
     /// List clusters
     List,
-    /// One cluster in full
+    /// Show details of a cluster
     Describe {
-        /// Name or id
+        /// Cluster name or ID
         name: String,
     },
-    /// Renew the certificates of all control planes now, one after the other, and wait for that
+    /// Renew all control-plane certificates now, one node at a time, and wait
     Renew {
-        /// Name or id; may be left out if there is one cluster
+        /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
-        /// Also beside control planes that are down or joining
+        /// Renew even if other control planes are down or joining
         #[arg(long)]
         force: bool,
     },
-    /// Upgrade Kubernetes on all machines: it says its plan, asks, and begins
+    /// Upgrade Kubernetes on all nodes, after confirming the plan
     Upgrade(super::UpgradeArgs),
-    /// Let no further machine be upgraded, rebooted or drained; those that have begun are finished
+    /// Pause upgrades, reboots and drains; those in progress run to completion
     Pause {
-        /// Name or id; may be left out if there is one cluster
+        /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
     },
-    /// End a pause, also one that Muster started after a restore, a rollback or a clock jump
+    /// Resume upgrades, reboots and drains
+    ///
+    /// Also ends the automatic pause that follows a restore, a rollback or a clock jump.
     Resume {
-        /// Name or id; may be left out if there is one cluster
+        /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
     },
-    /// Forget a cluster with its nodes, tokens and the keys of its authorities; its machines are
-    /// left as they are
+    /// Delete a cluster's node records, tokens and CA keys; its machines are unchanged
     Delete(DeleteClusterArgs),
-    /// Snapshots of a cluster's etcd; one is taken each hour
+    /// Take, list and export etcd snapshots; Muster takes one every hour
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
 }
 
-/// Commands on the snapshots of a cluster's etcd.
+/// Subcommands of `muster cluster snapshot`.
 #[derive(Debug, Subcommand)]
 pub enum SnapshotCommand {
-    /// Have a control plane take one now, and wait until the servers have it
+    /// Take an etcd snapshot now and wait until the servers have stored it
     Take {
-        /// Name or id of the cluster
+        /// Cluster name or ID
         name: String,
     },
-    /// List them, with the servers that have a copy
+    /// List etcd snapshots and the servers that hold a copy
     List {
-        /// Name or id of the cluster
+        /// Cluster name or ID
         name: String,
     },
-    /// Write one into a tar archive with the cluster's keys, not encrypted, for a restore by hand
+    /// Export a snapshot and the cluster's keys, unencrypted, for a manual restore
     Export {
-        /// Name or id of the cluster
+        /// Cluster name or ID
         name: String,
-        /// File to make, with mode 0600; one that is there is never overwritten
+        /// Tar archive to create (mode 0600); an existing file is never overwritten
         file: PathBuf,
-        /// Which one [default: the newest]
+        /// Snapshot number [default: the latest]
         #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
         number: Option<u64>,
     },
@@ -94,25 +102,25 @@ pub enum SnapshotCommand {
 /// Arguments of `muster cluster delete`.
 #[derive(Debug, Args)]
 pub struct DeleteClusterArgs {
-    /// Name or id
+    /// Cluster name or ID
     pub name: String,
-    /// Why; kept with the event
+    /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Even while agents of its machines are attached
+    /// Delete the cluster even if its agents are still connected
     #[arg(long)]
     pub force: bool,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// Settings that a cluster has from its first day.
+/// Arguments of `muster cluster create`.
 #[derive(Debug, Args)]
 pub struct CreateArgs {
-    /// Name of the cluster: a DNS-1123 label
+    /// Cluster name (a DNS-1123 label)
     pub name: String,
-    /// Stable endpoint of the control plane, host:port
+    /// Stable control-plane endpoint, as host:port
     #[arg(long, value_name = "HOST:6443")]
     pub endpoint: String,
     /// Kubernetes version, e.g. v1.36.2
@@ -121,60 +129,57 @@ pub struct CreateArgs {
     /// RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's, RSA-2048]
     #[arg(long, value_name = "ALGORITHM")]
     pub key_algorithm: Option<String>,
-    /// How workers get in: token (by a token, or else by approval), approve, or bound
+    /// How workers are admitted: token (a token or manual approval), approve or bound
     #[arg(long, value_name = "WAY", default_value = "token")]
     pub admission: Admission,
-    /// What nodes are called: hostname, a pattern such as 'r{rack}-{serial}', or id for names made
-    /// from pool and id
+    /// Node naming: hostname, a pattern such as 'r{rack}-{serial}', or id (pool and node ID)
     #[arg(long, value_name = "PATTERN", default_value = "hostname", value_parser = values::names)]
     pub names: String,
-    /// Addresses of pods [default: 10.244.0.0/16]
+    /// Pod subnet [default: 10.244.0.0/16]
     #[arg(long, value_name = "CIDR")]
     pub pod_subnet: Option<String>,
-    /// Addresses of services, e.g. 10.96.0.0/12
+    /// Service subnet, e.g. 10.96.0.0/12
     #[arg(long, value_name = "CIDR")]
     pub service_subnet: Option<String>,
     /// DNS domain of the cluster, e.g. cluster.local
     #[arg(long, value_name = "DOMAIN")]
     pub dns_domain: Option<String>,
-    /// Kubernetes objects to apply once the first control plane is up, such as a network plugin;
-    /// may be given several times
+    /// Manifest to apply once the first control plane is up, e.g. a CNI plugin; repeatable
     #[arg(long, value_name = "FILE")]
     pub manifest: Vec<PathBuf>,
 }
 
-/// What is needed to extend a cluster that exists.
+/// Arguments of `muster cluster import`.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
-    /// Name of the cluster: a DNS-1123 label
+    /// Cluster name (a DNS-1123 label)
     #[arg(required_unless_present = "kubeadm")]
     pub name: Option<String>,
-    /// Import nothing: print a cluster file made from this kubeadm file, without its tokens and
-    /// keys; - for standard input. Give the cluster a name as well: kubeadm's own is "kubernetes"
-    /// everywhere
+    /// Convert a kubeadm configuration to a cluster file instead of importing
+    ///
+    /// Prints the cluster file without tokens and keys. Use - for standard input. Also specify a
+    /// cluster name, because kubeadm names every cluster "kubernetes" by default.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["pki", "kubeconfig", "endpoint", "kubernetes"])]
     pub kubeadm: Option<PathBuf>,
-    /// Its PKI directory, as on a control plane: /etc/kubernetes/pki
+    /// The cluster's PKI directory, such as /etc/kubernetes/pki on a control plane
     #[arg(long, value_name = "DIR")]
     pub pki: Option<PathBuf>,
-    /// Way to its API, with inline credentials; - for standard input. Only this is needed to add
-    /// workers
+    /// Kubeconfig with inline credentials, enough to add workers; - for standard input
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Stable endpoint of the control plane, host:port [with a kubeconfig: the cluster's own]
+    /// Stable control-plane endpoint, as host:port [with --kubeconfig: read from the cluster]
     #[arg(long, value_name = "HOST:6443")]
     pub endpoint: Option<String>,
-    /// Kubernetes version, e.g. v1.36.2 [with a kubeconfig: the cluster's own]
+    /// Kubernetes version, e.g. v1.36.2 [with --kubeconfig: read from the cluster]
     #[arg(long, value_name = "VERSION")]
     pub kubernetes: Option<String>,
-    /// Who approves certificate requests of joining nodes: muster, strict or auto [with a
-    /// kubeconfig: muster]
+    /// CSR approval mode for joining nodes: muster, strict or auto [with --kubeconfig: muster]
     #[arg(long, value_name = "WHO", requires = "kubeconfig")]
     pub csr_approval: Option<CsrApproval>,
-    /// Addresses of pods, as the cluster has them
+    /// The cluster's existing Pod subnet
     #[arg(long, value_name = "CIDR")]
     pub pod_subnet: Option<String>,
-    /// Addresses of services, as the cluster has them
+    /// The cluster's existing Service subnet
     #[arg(long, value_name = "CIDR")]
     pub service_subnet: Option<String>,
     /// DNS domain of the cluster
@@ -182,89 +187,92 @@ pub struct ImportArgs {
     pub dns_domain: Option<String>,
 }
 
-/// Another kubeconfig.
+/// Arguments of `muster cluster credentials`.
 #[derive(Debug, Args)]
 pub struct CredentialsArgs {
-    /// Name or id
+    /// Cluster name or ID
     pub name: String,
-    /// The kubeconfig, with inline credentials; - for standard input
+    /// New kubeconfig with inline credentials; - for standard input
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: PathBuf,
 }
 
-/// A cluster file to apply.
+/// Arguments of `muster cluster apply`.
 #[derive(Debug, Args)]
 pub struct ApplyArgs {
-    /// The cluster file; - for standard input
+    /// Cluster file; - for standard input
     #[arg(short = 'f', long = "file", value_name = "FILE")]
     pub file: PathBuf,
-    /// Say what would change, change nothing
+    /// Print the changes without applying them
     #[arg(long)]
     pub dry_run: bool,
-    /// Replace tokens that were made earlier for named nodes and have not been used
+    /// Replace the unused tokens previously issued for named nodes
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,
-    /// Record settings that you have already changed by hand in the running cluster; Muster neither
-    /// applies nor checks them
+    /// Record settings that you already changed manually in the running cluster
+    ///
+    /// Muster neither applies nor verifies these settings.
     #[arg(long)]
     pub already_applied: bool,
-    /// Do not ask before a pool goes that has live tokens, or a new taint evicts Pods
+    /// Skip confirmation when removing a pool with valid tokens, or when a new taint evicts Pods
     #[arg(short, long)]
     pub yes: bool,
-    /// How long the tokens for named nodes live
+    /// Lifetime of the tokens for named nodes
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
 }
 
-/// A kubeadm join line.
+/// Arguments of `muster join-command`.
 #[derive(Debug, Args)]
 pub struct JoinCommandArgs {
-    /// worker or control-plane [default: as the cluster file says of the node, otherwise worker]
+    /// Node role [default: the node's role in the cluster file, otherwise worker]
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
-    /// The one node that the line is for: it joins under that name, and Muster approves its
-    /// certificate request
+    /// Bind the command to this node name; Muster then approves the node's CSR
     #[arg(long, value_name = "NAME")]
     pub node_name: Option<String>,
-    /// How the machine finds the cluster: by token in cluster-info, or in a file that the server
-    /// serves ([discovery] in its settings), with the token beside it or embedded in the URL
+    /// How the machine discovers the cluster
+    ///
+    /// `token` uses the cluster-info ConfigMap. `https` and `https-embedded` use a discovery file
+    /// served by Muster (see `[discovery]` in the server configuration). `https` passes the token
+    /// separately, and `https-embedded` embeds it in the URL.
     #[arg(long, default_value = "token", value_parser = ["token", "https", "https-embedded"])]
     pub discovery: String,
-    /// How long the line works
+    /// Lifetime of the join command
     #[arg(long, default_value = "2h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
 }
 
-/// Commands on the members of a cluster's etcd.
+/// Subcommands of `muster etcd`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum EtcdCommand {
-    /// List its members as the leader last saw them: voter or learner, started, healthy
+    /// List etcd members with their role and health, as last observed by the leader
     List(EtcdArgs),
-    /// Take a member out, a voter too; refused where etcd would not go on without it
+    /// Remove an etcd voter or learner, unless etcd would lose quorum
     Remove(RemoveEtcdMemberArgs),
 }
 
-/// Names the cluster whose etcd is meant.
+/// Arguments of `muster etcd list`.
 #[derive(Debug, Clone, Args)]
 pub struct EtcdArgs {
-    /// Name of the cluster [default: the only one, or that of --cluster]
+    /// Cluster name [default: the value of --cluster, or the only cluster]
     #[arg(value_name = "CLUSTER")]
     pub name: Option<String>,
 }
 
-/// What is taken out.
+/// Arguments of `muster etcd remove`.
 #[derive(Debug, Clone, Args)]
 pub struct RemoveEtcdMemberArgs {
-    /// Name of the cluster
+    /// Cluster name
     #[arg(value_name = "CLUSTER")]
     pub name: String,
-    /// Id of the member, or a unique prefix of it, as `muster etcd list` shows it
+    /// Member ID or a unique prefix, as shown by `muster etcd list`
     #[arg(value_name = "MEMBER")]
     pub member: String,
-    /// Why; kept with the event
+    /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }

@@ -1,28 +1,29 @@
-//! `muster context …`.
+//! Arguments of `muster context`.
 
 use std::path::PathBuf;
 
 use clap::Subcommand;
 
-/// Commands on the fleets that this machine commands. None of them calls a server.
+/// Subcommands of `muster context`. None of them contacts a server.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ContextCommand {
-    /// Take in a folder that `muster operator add` has made; beside other contexts none is current
-    /// then
+    /// Import a credentials directory created by `muster operator add`
+    ///
+    /// If other contexts exist, no context is current afterwards.
     Add {
-        /// What you call that fleet, e.g. prod
+        /// Name for the context, e.g. prod
         name: String,
-        /// The folder; its files are copied
+        /// Credentials directory; its files are copied
         folder: PathBuf,
-        /// In the place of the context that has this name
+        /// Replace an existing context with the same name
         #[arg(long)]
         replace: bool,
     },
-    /// Which fleets there are, who you are in each, and which one is current
+    /// List contexts with their user and fleet, and mark the current one
     List,
-    /// Have commands without --context go to this one
+    /// Set the context that commands use when --context is omitted
     Use {
-        /// Name of the context
+        /// Context name
         name: String,
     },
 }

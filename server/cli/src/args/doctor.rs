@@ -1,32 +1,32 @@
-//! `muster doctor` and `muster support`.
+//! Arguments of `muster doctor` and `muster support`.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
-/// The host to look at besides the fleet.
+/// Options that locate this host's server for diagnostics.
 #[derive(Debug, Clone, Default, Args)]
 pub struct DoctorArgs {
-    /// Settings of the server that runs on this host, or is to [default: /etc/muster/server.toml,
-    /// if it is there]
+    /// Configuration file of this host's server [default: /etc/muster/server.toml, if it exists]
     #[arg(long, value_name = "FILE")]
     pub settings: Option<PathBuf>,
 }
 
-/// An archive to make.
+/// Arguments of `muster support`.
 #[derive(Debug, Args)]
 pub struct SupportArgs {
-    /// File to make, a tar archive with gzip; one that is there is never overwritten
+    /// Archive to create (gzipped tar); an existing file is never overwritten
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The host to look at.
+    /// Options that locate this host's server.
     #[command(flatten)]
     pub host: DoctorArgs,
-    /// Write stand-ins for names, addresses and serial numbers, the same everywhere; FILE.names
-    /// says what each stands for, and stays here
+    /// Replace names, addresses and serial numbers with consistent pseudonyms
+    ///
+    /// The mapping is written to FILE.names, which is not part of the bundle.
     #[arg(long)]
     pub anonymous: bool,
-    /// File with the log of the server on this host, if the journal does not have it
+    /// Log file of this host's server, if it does not log to the journal
     #[arg(long, value_name = "FILE")]
     pub log_file: Option<PathBuf>,
 }

@@ -1,14 +1,13 @@
-//! How help looks: the commands in groups, examples below each command, and the options of all
-//! commands in one place.
+//! Help layout: grouped commands, examples for each command, and a single page for global options.
 //!
-//! A new command needs a place in [`GROUPS`] and a line in `examples.txt`. Tests say so if one is
-//! missing, and parse every example.
+//! Every new command needs an entry in [`GROUPS`] and a line in `examples.txt`. Tests enforce both
+//! and parse every example.
 
 use clap::{Arg, Command, CommandFactory as _};
 
 use super::Cli;
 
-/// Every command that is not hidden, in the order in which help shows it.
+/// All visible commands, grouped and ordered as they appear in the help.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["demo", "serve"]),
     ("Clusters", &["cluster", "kubeconfig", "etcd", "permit"]),
@@ -20,18 +19,18 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Other", &["pin", "completion", "manual", "version", "help"]),
 ];
 
-/// One command line on each line, of at most 78 columns. A command shows those that begin with its
-/// name.
+/// Example command lines, one per line and at most 78 columns wide. Each command's help shows the
+/// examples that start with its name.
 const EXAMPLES: &str = include_str!("examples.txt");
-/// The most examples of one help. It limits those of commands that have subcommands.
+/// Maximum number of examples on one help page. It matters for commands that have subcommands.
 const EXAMPLES_MAX: usize = 4;
 
 const MORE: &str = "Help on a command:        muster help COMMAND
 Global options:           muster help options
 Exit codes:               muster help exit-codes";
 
-/// The command line as people get it. `muster -h` fits a screen of 24 lines; `muster --help` also
-/// says what each command does.
+/// Returns the clap command with the custom help layout. `muster -h` fits in 24 lines, and `muster
+/// --help` adds a description of each command.
 pub fn definition() -> Command {
     let command = with_examples().mut_args(|option| if option.is_global_set() { option.hide(true) } else { option });
     let names = GROUPS.iter().map(|(title, names)| format!("{:<14}{}\n", format!("{title}:"), names.join(", ")));
@@ -41,12 +40,12 @@ pub fn definition() -> Command {
     command.after_help(short).after_long_help(long).mut_subcommands(point_to_options)
 }
 
-/// The command line with examples and with all options, for manual pages.
+/// Returns the clap command with examples and with global options visible, for man pages.
 pub(crate) fn with_examples() -> Command {
     Cli::command().mut_subcommands(|command| add_examples(command, "muster"))
 }
 
-/// The text of `muster help options`.
+/// Returns the text of `muster help options`.
 pub(crate) fn options() -> String {
     let all = Cli::command();
     let globals = all.get_arguments().filter(|option| option.is_global_set()).cloned();
@@ -54,7 +53,7 @@ pub(crate) fn options() -> String {
     page.next_line_help(false).render_help().to_string()
 }
 
-/// Makes the arguments of `muster get` those of `muster node list`.
+/// Hides the `kind` argument of `muster get` and defaults it to nodes, for `muster node list`.
 pub(super) fn of_nodes(kind: Arg) -> Arg {
     kind.long("kind").hide(true).required(false).default_value("nodes")
 }
@@ -73,7 +72,7 @@ fn point_to_options(command: Command) -> Command {
     command.after_help(examples + "Global options: muster help options").mut_subcommands(point_to_options)
 }
 
-/// Commands with what each does, in clap's own columns.
+/// Renders the named commands and their descriptions in clap's column layout.
 fn described(all: &Command, names: &[&'static str]) -> String {
     let about = |name| all.find_subcommand(name).and_then(Command::get_about).cloned().unwrap_or_default();
     let commands = names.iter().map(|name| Command::new(*name).about(about(*name)));
@@ -86,7 +85,7 @@ fn described(all: &Command, names: &[&'static str]) -> String {
 mod tests {
     use super::*;
 
-    /// Every command below `command` that is not hidden, with the words that lead to it.
+    /// Returns all visible descendants of `command`, each with its full command path.
     fn below(command: &Command, path: &str) -> Vec<(String, Command)> {
         let with_its_own = |command: &Command| {
             let path = format!("{path} {}", command.get_name());
@@ -95,7 +94,7 @@ mod tests {
         command.get_subcommands().filter(|command| !command.is_hide_set()).flat_map(with_its_own).collect()
     }
 
-    /// What a line prints that asks for help, on a screen of 80 columns.
+    /// Returns the help output for `line` at a terminal width of 80 columns.
     fn help(line: &str) -> String {
         definition().term_width(80).try_get_matches_from(line.split(' ')).unwrap_err().to_string()
     }
@@ -112,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn every_help_has_an_example_and_every_example_parses() {
+    fn every_command_has_example_and_all_examples_parse() {
         for (path, _) in below(&definition(), "muster") {
             let help = help(&format!("{path} --help"));
             let examples: Vec<&str> = help.lines().skip_while(|line| *line != "Examples:").skip(1).collect();
@@ -128,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_help_fits_a_screen_and_the_long_one_says_what_each_command_does() {
+    fn short_help_fits_screen_and_long_help_describes_commands() {
         for line in ["muster", "muster -h"] {
             let short = help(line);
             assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, token"), "{short}");
@@ -138,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn global_options_are_explained_in_one_place_to_which_every_help_points() {
+    fn every_help_page_points_to_global_options_page() {
         for line in ["muster --help", "muster status --help", "muster server token create -h"] {
             let help = help(line);
             assert!(!help.contains("--no-color") && help.contains("muster help options"), "{help}");

@@ -1,33 +1,33 @@
-//! `muster job …` and `muster permit …`.
+//! Arguments of `muster job` and `muster permit`.
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, Subcommand};
 use muster_cluster::JobKind;
 
-/// Commands on jobs.
+/// Subcommands of `muster job`.
 #[derive(Debug, Subcommand)]
 pub enum JobCommand {
-    /// Give a joined node a job. It runs after the node's earlier orders have ended
+    /// Submit a job to a joined node; it runs after the node's earlier jobs finish
     Order {
-        /// What to do; docs/jobs.md describes each kind
+        /// Job kind; see docs/jobs.md
         #[arg(value_parser = orderable())]
         kind: String,
-        /// Id, its first 8 or more characters, or name
+        /// Node name, ID, or ID prefix of at least 8 characters
         node: String,
-        /// For kinds that take one
+        /// Argument, for job kinds that take one
         argument: Option<String>,
-        /// Run it only if this earlier job of the node succeeds
+        /// Run only if this earlier job on the node succeeds
         #[arg(long, value_name = "JOB")]
         after: Option<String>,
     },
-    /// List jobs that are open, and the last that have ended
+    /// List pending, running and recently finished jobs
     List {
-        /// Only those of this node, with the steps of its join
+        /// Show only this node's jobs, including its join steps
         node: Option<String>,
     },
-    /// Take back a job that has not begun, or whose machine is away
+    /// Cancel a job that has not started, or whose node is disconnected
     Cancel {
-        /// Its id, such as job-17
+        /// Job ID, e.g. job-17
         job: String,
     },
 }
@@ -41,25 +41,25 @@ fn orderable() -> PossibleValuesParser {
     PossibleValuesParser::new(JobKind::ALL.iter().filter_map(value))
 }
 
-/// Commands on permits.
+/// Subcommands of `muster permit`.
 #[derive(Debug, Subcommand)]
 pub enum PermitCommand {
-    /// List who holds a permit and who waits for it, as `muster get permits` does
+    /// List the holder and waiters of each permit (same as `muster get permits`)
     List,
-    /// Take a permit from a machine that is gone, after a look at the members of etcd
+    /// Force-release a permit held by a lost node, after reviewing the etcd members
     Free(FreePermitArgs),
 }
 
-/// The permit to free.
+/// Arguments of `muster permit free`.
 #[derive(Debug, Args)]
 pub struct FreePermitArgs {
-    /// Which permit of the cluster
+    /// Permit to release
     #[arg(value_parser = ["init", "etcd-join", "control-plane"])]
     pub kind: String,
-    /// Why; kept with the event
+    /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }

@@ -1,4 +1,4 @@
-//! `muster kubeconfig`.
+//! Arguments of `muster kubeconfig`.
 
 use std::time::Duration;
 
@@ -6,25 +6,25 @@ use clap::Args;
 
 use super::values;
 
-/// Which cluster kubectl is set up for, and how.
+/// Arguments of `muster kubeconfig`.
 #[derive(Debug, Args)]
 pub struct KubeconfigArgs {
-    /// The cluster; needed only when there is more than one
+    /// Cluster name; required only if there is more than one
     #[arg(value_name = "CLUSTER")]
     pub name: Option<String>,
-    /// Print a kubeconfig, instead of adding to $KUBECONFIG or ~/.kube/config
+    /// Print a kubeconfig instead of merging into $KUBECONFIG or ~/.kube/config
     #[arg(long)]
     pub print: bool,
-    /// Where this machine reaches the API server, if not at the cluster's endpoint
+    /// API server address to use instead of the cluster's endpoint
     #[arg(long, value_name = "HOST:PORT")]
     pub address: Option<String>,
-    /// How long each certificate works, from 5s to 1h [default: 1h]
+    /// Lifetime of each certificate, from 5s to 1h [default: 1h]
     #[arg(long, value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Option<Duration>,
-    /// Make the ClusterRoleBindings of operators again, after somebody has deleted them
+    /// Recreate the ClusterRoleBindings for Muster users if they were deleted
     #[arg(long)]
     pub restore_bindings: bool,
-    /// Print a certificate and its key as an ExecCredential. kubectl runs this
+    /// Print a certificate and key as an ExecCredential (used by kubectl)
     #[arg(long, requires = "name", conflicts_with_all = ["print", "address", "restore_bindings"])]
     pub credential: bool,
 }

@@ -1,5 +1,5 @@
-//! Commands that mostly run without a server: serve, demo, storage, pin, snippet, completion,
-//! manual, version, help.
+//! Arguments of commands that mostly run without a server: serve, demo, storage, pin, snippet,
+//! completion, manual, version and help.
 
 use std::path::PathBuf;
 
@@ -8,110 +8,114 @@ use clap_complete::Shell;
 
 use super::BackupKeyArgs;
 
-/// A server.
+/// Arguments of `muster serve`.
 #[derive(Debug, Clone, Args)]
 pub struct ServeArgs {
-    /// Settings of the server [default: /etc/muster/server.toml, if it is there]
-    // The same id as the global `--config`, which it takes the place of here.
+    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Print the settings in force, every default included, and end
+    /// Print the effective configuration, including defaults, and exit
     #[arg(long)]
     pub print_config: bool,
 }
 
-/// Machines that are not there.
+/// Arguments of `muster demo`.
 #[derive(Debug, Clone, Args)]
 pub struct RehearseArgs {
-    /// Machines
+    /// Number of simulated machines
     #[arg(long, default_value_t = 11, value_parser = clap::value_parser!(u32).range(1..=20_000), value_name = "N")]
     pub nodes: u32,
-    /// Control planes among them, unless there are fewer machines
+    /// Number of control planes, capped at the number of machines
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=9), value_name = "N")]
     pub control_planes: u32,
-    /// Servers, which are started for it and listen on loopback
+    /// Number of servers to start on the loopback interface
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=7), value_name = "N")]
     pub servers: u32,
-    /// What goes wrong half-way [default: leader-killed, if others can take over]
+    /// Fault to inject halfway through [default: leader-killed, if failover is possible]
     #[arg(long)]
     pub fault: Option<Fault>,
-    /// Then upgrade Kubernetes on all of them. The fault comes half-way through that; a job fails
-    /// too, and a Pod's budget holds a machine
+    /// Also upgrade Kubernetes on all machines
+    ///
+    /// The fault is then injected halfway through the upgrade. In addition, one job fails and a
+    /// PodDisruptionBudget delays one machine.
     #[arg(long)]
     pub upgrade: bool,
-    /// Start no servers: run the demo on the context's fleet, in a cluster of its own that is
-    /// deleted at the end
+    /// Run on the context's fleet instead of starting servers
+    ///
+    /// The demo creates a separate cluster and deletes it at the end.
     #[arg(long, conflicts_with_all = ["servers", "keep"])]
     pub on_fleet: bool,
-    /// Keep its directory, and go on until interrupted, also without a terminal
+    /// Keep the demo directory and run until interrupted, even without a terminal
     #[arg(long)]
     pub keep: bool,
-    /// The global `--timeout`. A rehearsal applies it itself, because it has servers to stop.
+    /// The global `--timeout`. The demo enforces it itself so that it can stop its servers.
     #[arg(skip)]
     pub timeout: Option<std::time::Duration>,
 }
 
-/// What goes wrong in a rehearsal when half of the machines have begun to join.
+/// A fault that the demo injects once half of the machines have started to join.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
-    /// Nothing
+    /// Inject no fault
     None,
-    /// The server that leads ends without a last word, and stays away
+    /// Kill the leader abruptly and do not restart it
     LeaderKilled,
-    /// The server that leads stands still until another one leads
+    /// Freeze the leader until a new leader is elected
     LeaderFrozen,
-    /// The agents of all machines end and start again
+    /// Restart the agents on all machines
     MachinesRestart,
 }
 
-/// What can be done to the disk of a server that does not run.
+/// Subcommands of `muster storage`, which operate on a stopped server's data directory.
 #[derive(Debug, Clone, Subcommand)]
 pub enum StorageCommand {
-    /// A backup by a server that does not run, when a majority is lost for good and `muster backup`
-    /// finds no leader
+    /// Back up a stopped server after permanent loss of quorum
+    ///
+    /// Use this when `muster backup` fails because there is no leader.
     Backup(StoppedBackupArgs),
-    /// Make this server the only one of its fleet, when a majority is lost for good
+    /// Make this server the fleet's only member after permanent loss of quorum
     LeadAlone(LeadAloneArgs),
 }
 
-/// A server that does not run.
+/// Options that locate a stopped server's data.
 #[derive(Debug, Clone, Args)]
 pub struct StoppedArgs {
-    /// Settings of the server [default: /etc/muster/server.toml, if it is there]
-    // As for `serve`.
+    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Its data directory, instead of the one that the settings name
+    /// Data directory to use instead of the configured one
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
 }
 
-/// A backup to make without a leader.
+/// Arguments of `muster storage backup`.
 #[derive(Debug, Clone, Args)]
 pub struct StoppedBackupArgs {
-    /// File to make; one that is there is never overwritten
+    /// Backup file to create; an existing file is never overwritten
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// What will open it.
+    /// The key file or passphrase that protects the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
-    /// Whose state it is.
+    /// The stopped server to back up.
     #[command(flatten)]
     pub server: StoppedArgs,
 }
 
-/// The survivor.
+/// Arguments of `muster storage lead-alone`.
 #[derive(Debug, Clone, Args)]
 pub struct LeadAloneArgs {
-    /// The server that survived, by its settings file.
+    /// The surviving server.
     #[command(flatten)]
     pub server: StoppedArgs,
-    /// Do it; without this the command only says what it would do
+    /// Apply the change; without this flag the command is a dry run
     #[arg(long)]
     pub yes: bool,
 }
 
-/// Pins of certificates.
+/// Arguments of `muster pin`.
 #[derive(Debug, Args)]
 pub struct PinArgs {
     /// PEM file with one or more certificates; - for standard input
@@ -122,74 +126,77 @@ pub struct PinArgs {
 /// The kinds of configuration that `muster snippet` prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum SnippetKind {
-    /// One shell line that installs the agent on a machine that already runs Linux
+    /// Shell command that installs the agent on a machine that already runs Linux
     Shell,
-    /// Parameters for the kernel command line, of an image that has the agent
+    /// Kernel parameters for an image that includes the agent
     KernelArgs,
     /// Lines for an iPXE script
     Ipxe,
-    /// Lines for a menu entry of GRUB that boots over the network
+    /// Lines for a GRUB network boot menu entry
     Grub,
-    /// A cloud-config: NoCloud, the user data of MAAS and of Metal3
+    /// Cloud-config for NoCloud, or for MAAS and Metal3 user data
     CloudInit,
-    /// A configuration for Ignition
+    /// Ignition configuration
     Ignition,
-    /// Commands that build an initramfs with the agent in it
+    /// Commands that build an initramfs containing the agent
     Dracut,
-    /// Options of QEMU that tell a virtual machine by its firmware
+    /// QEMU options that pass the settings to a VM as systemd credentials
     Credentials,
-    /// Tasks for a playbook
+    /// Ansible playbook tasks
     Ansible,
-    /// A profile of matchbox
+    /// Matchbox profile
     Matchbox,
-    /// What a Hardware of Tinkerbell gets
+    /// User data for a Tinkerbell Hardware object
     Tinkerbell,
-    /// A provisioning snippet of Foreman
+    /// Foreman provisioning snippet
     Foreman,
-    /// Values for whatever boots machines in Terraform
+    /// Terraform locals for resources that boot machines
     Terraform,
 }
 
-/// Lines to paste.
+/// Arguments of `muster snippet`.
 #[derive(Debug, Args)]
 pub struct SnippetArgs {
-    /// What to print
+    /// Kind of snippet to print
     #[arg(value_enum)]
     pub kind: SnippetKind,
-    /// File with an enrolment token to put in; - for standard input. Without one, machines wait for
-    /// approval
+    /// File with an enrolment token to embed; - for standard input
+    ///
+    /// Without a token, machines wait for approval.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Refused: an argument can be read by everyone on this machine
+    /// Always rejected, because other local users can read command-line arguments
     #[arg(long, hide = true, value_name = "TOKEN")]
     pub token: Option<String>,
-    /// Role that the machine asks for; it grants nothing
+    /// Role that the machine requests; the request grants no privileges
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
 }
 
-/// The fleet in a terminal or a browser.
+/// Arguments of `muster dashboard`.
 #[derive(Debug, Args)]
 pub struct DashboardArgs {
-    /// As pages for a browser on this machine
+    /// Serve the web dashboard for a browser on this machine
     #[arg(long)]
     pub web: bool,
-    /// Port of the pages on 127.0.0.1; 0 takes a free one
+    /// Port to listen on at 127.0.0.1; 0 selects a free port
     #[arg(long, default_value_t = 0, requires = "web")]
     pub port: u16,
-    /// Print a link that opens them on another device, a telephone for instance: once, within ten
-    /// minutes, from a server that has [dashboard] in its settings
+    /// Print a sign-in link for another device, such as a phone
+    ///
+    /// The link works once and expires after 10 minutes. It requires a server with a `[dashboard]`
+    /// section in its configuration.
     #[arg(long, conflicts_with_all = ["web", "port"])]
     pub link: bool,
 }
 
-/// A completion script.
+/// Arguments of `muster completion`.
 #[derive(Debug, Args)]
 pub struct CompletionArgs {
     /// bash, zsh or fish
     #[arg(value_parser = shell)]
     pub shell: Shell,
-    /// For the script: print the names that can end this command line
+    /// Print the names that complete this command line (used by the script)
     #[arg(long, hide = true, value_name = "LINE")]
     pub names: Option<String>,
 }
@@ -203,26 +210,26 @@ fn shell(text: &str) -> Result<Shell, String> {
     }
 }
 
-/// Manual pages.
+/// Arguments of `muster manual`.
 #[derive(Debug, Args)]
 pub struct ManualArgs {
-    /// Folder to write them to, one page for each command
+    /// Output directory; one page is written per command
     #[arg(value_name = "DIR")]
     pub folder: PathBuf,
 }
 
-/// Versions.
+/// Arguments of `muster version`.
 #[derive(Debug, Args)]
 pub struct VersionArgs {
-    /// Only this program's; call no server
+    /// Print only the client version, without contacting a server
     #[arg(long)]
     pub client: bool,
 }
 
-/// Help.
+/// Arguments of `muster help`.
 #[derive(Debug, Args)]
 pub struct HelpArgs {
-    /// A command, options, or exit-codes
+    /// Command name, `options` or `exit-codes`
     #[arg(value_name = "COMMAND")]
     pub topic: Vec<String>,
 }

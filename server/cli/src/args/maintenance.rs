@@ -1,4 +1,5 @@
-//! `muster cluster upgrade`, and `muster node drain`, `reboot`, `uncordon` and `skip`.
+//! Arguments of `muster cluster upgrade` and of `muster node drain`, `reboot`, `uncordon` and
+//! `skip`.
 
 use std::path::PathBuf;
 
@@ -9,65 +10,66 @@ use super::values::LabelQuery;
 /// Arguments of `muster cluster upgrade`.
 #[derive(Debug, Args)]
 pub struct UpgradeArgs {
-    /// Name or id; may be left out if there is one cluster
+    /// Cluster name or ID; optional if there is only one cluster
     pub name: Option<String>,
-    /// The wanted version, e.g. v1.34.3
+    /// Target Kubernetes version, e.g. v1.34.3
     #[arg(long, value_name = "VERSION", required_unless_present = "cancel")]
     pub to: Option<String>,
-    /// A version on the way, one for each minor version between [default: those in --files]
+    /// Intermediate version; repeat for each minor version in between [default: from --files]
     #[arg(long, value_name = "VERSION")]
     pub via: Vec<String>,
-    /// YAML that names programs and images by URL and digest, for each version [default: each
-    /// machine's own packages and registry]
+    /// YAML file that lists each version's binaries and images by URL and digest
+    ///
+    /// By default, each machine uses its own package repositories and image registry.
     #[arg(long, value_name = "FILE")]
     pub files: Option<PathBuf>,
-    /// Say the plan, change nothing
+    /// Print the plan without changing anything
     #[arg(long)]
     pub dry_run: bool,
-    /// Also outside of the cluster's maintenance hours
+    /// Upgrade even outside the cluster's maintenance window
     #[arg(long)]
     pub now: bool,
-    /// Take no snapshot of etcd before; there is no way back then
+    /// Skip the etcd snapshot before the upgrade; rollback is then impossible
     #[arg(long)]
     pub no_snapshot: bool,
-    /// End the upgrade that runs. Each machine keeps what it has
+    /// Cancel the running upgrade; each node keeps its current version
     #[arg(long, conflicts_with_all = ["to", "via", "files", "dry_run", "now", "no_snapshot"])]
     pub cancel: bool,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// The machines that are meant.
+/// Arguments that select the nodes for a maintenance command.
 #[derive(Debug, Args)]
 pub struct MaintainedNodes {
-    /// Ids, their first 8 or more characters, or names
+    /// Node names, IDs, or ID prefixes of at least 8 characters
     #[arg(value_name = "NODE", required_unless_present_any = ["selector", "pool"])]
     pub nodes: Vec<String>,
-    /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks
+    /// Select nodes by self-reported labels, e.g. rack=r7, and confirm the list
     #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
     pub selector: Option<LabelQuery>,
-    /// Those of this pool. It lists them and asks
+    /// Select the nodes of this pool, and confirm the list
     #[arg(long, conflicts_with = "nodes")]
     pub pool: Option<String>,
-    /// Return at once; the servers go on
+    /// Return immediately; the operation continues on the servers
     #[arg(long)]
     pub no_wait: bool,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// Machines to drain, and how.
+/// Arguments of `muster node drain` and `muster node reboot`.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
-    /// The machines, by name, label or pool.
+    /// The nodes, selected by name, label or pool.
     #[command(flatten)]
     pub which: MaintainedNodes,
-    /// Evict also Pods that no controller makes again
+    /// Also evict Pods that are not managed by a controller
     #[arg(long)]
     pub force: bool,
-    /// Wait for no pool's maxUnavailable, no pause and no failure of another machine
+    /// Ignore the pool's maxUnavailable, a cluster pause and failures of other nodes
     #[arg(long)]
     pub now: bool,
 }

@@ -1,4 +1,4 @@
-//! `muster node …`.
+//! Arguments of `muster node`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -8,163 +8,175 @@ use ipnet::IpNet;
 
 use super::values::LabelQuery;
 
-/// Commands on nodes.
+/// Subcommands of `muster node`.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
-    /// List nodes, as `muster get nodes` does
+    /// List nodes (same as `muster get nodes`)
     #[command(mut_arg("kind", super::help::of_nodes))]
     List(super::GetArgs),
-    /// One node in full, as `muster describe node` shows it
+    /// Show details of a node (same as `muster describe node`)
     Describe {
-        /// Name, host name, serial number, id, or the first 8 or more characters of the id
+        /// Name, hostname, serial number, ID, or ID prefix of at least 8 characters
         node: String,
     },
-    /// Let machines in, after comparing their key fingerprints with those on their consoles
+    /// Approve machines after comparing their key fingerprints with their consoles
     Approve(ApproveArgs),
-    /// Reserve names and places for machines from an inventory. It admits nobody
+    /// Reserve node names and pools from an inventory, without approving machines
     Import(ImportNodesArgs),
-    /// Refuse a machine that waits for approval
+    /// Deny a machine that is pending approval
     Deny(NodeArgs),
-    /// Try a failed join, upgrade or reboot again. A machine that has joined is never reset
+    /// Retry a failed join, upgrade or reboot; a joined node is never reset
     Retry(NodeArgs),
-    /// Cordon machines and evict their Pods, within their budgets. They stay so until `uncordon`
+    /// Cordon nodes and evict their Pods, respecting PodDisruptionBudgets
+    ///
+    /// The nodes stay cordoned until you run `muster node uncordon`.
     Drain(super::DrainArgs),
-    /// Drain machines, reboot them and uncordon them, as many at a time as their pools allow
+    /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
     Reboot(super::DrainArgs),
-    /// Lift Muster's cordon, or take back a drain or a reboot. Other cordons stay
+    /// Remove Muster's cordon, or cancel a drain or reboot; other cordons remain
     Uncordon(super::MaintainedNodes),
-    /// Leave workers out of the upgrade that runs, so that it goes on without them
+    /// Exclude workers from the running upgrade so that it continues without them
     Skip(super::MaintainedNodes),
-    /// Forget a node; its certificate is void from then on. Or clear the queue of machines that
-    /// wait
+    /// Remove nodes and invalidate their certificates, or clear the approval queue
     Remove(RemoveNodeArgs),
-    /// Stop a node: it gets no instruction and no secret until it is unlocked
+    /// Lock a node so that it receives no instructions or secrets until unlocked
     Lock(NodeArgs),
-    /// Let a locked node go on
+    /// Unlock a locked node
     Unlock(NodeArgs),
-    /// Take a control plane that was restored by hand as joined
+    /// Mark a manually restored control plane as joined
     Adopt {
-        /// Name or id of a machine that was let in as a control plane
+        /// Name or ID of a machine that was approved as a control plane
         node: String,
     },
 }
 
-/// The machine to let in, and the pool and name it gets.
+/// Arguments of `muster node approve`.
 #[derive(Debug, Args)]
 pub struct ApproveArgs {
-    /// Ids, or their first 8 or more characters. Host names too, unless --yes is all that
-    /// confirms them
+    /// Node IDs, ID prefixes of at least 8 characters, or hostnames
+    ///
+    /// With --yes, a hostname is accepted only together with --fingerprint.
     #[arg(value_name = "NODE", required_unless_present_any = ["all", "selector", "matching", "returned"])]
     pub nodes: Vec<String>,
-    /// All new machines that wait: it lists their keys and names, and asks once. --role or --pool
-    /// is for those that no token or cluster file has a pool for
+    /// Approve all new pending machines after a single confirmation
+    ///
+    /// Lists their keys and names first. --role or --pool applies to machines that have no pool
+    /// assigned by a token or the cluster file.
     #[arg(long, conflicts_with_all = ["nodes", "matching", "returned"])]
     pub all: bool,
-    /// As --all, but only the machines that claim these labels, e.g. rack=r7
+    /// Like --all, but only for machines that report these labels, e.g. rack=r7
     #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with_all = ["nodes", "matching", "returned"])]
     pub selector: Option<LabelQuery>,
-    /// All machines that wait and are the ones that the cluster file names: it lists them, and in
-    /// what each differs from the file
+    /// Approve all pending machines that match a named node in the cluster file
+    ///
+    /// Lists the machines and how each differs from the file.
     #[arg(long, conflicts_with_all = ["nodes", "fingerprint", "role", "pool", "name", "replace", "beside"])]
     pub matching: bool,
-    /// All workers that have lost their keys and are to be the nodes that they were: machines
-    /// without a disk after a power cut, or a rack that was installed anew. It lists them, and in
-    /// what each differs from what it was
+    /// Approve all returning workers that lost their keys, as their former nodes
+    ///
+    /// Use this for diskless machines after a power outage, or for a reinstalled rack. Lists the
+    /// machines and how each differs from its former node.
     #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "beside"])]
     pub returned: bool,
-    /// The key fingerprint that the machine's console shows, in full, in place of the question
+    /// Full key fingerprint from the machine's console; replaces the prompt
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
-    /// Lines of `NAME sha256:HEX`, read from the machines' consoles. A control plane that the
-    /// command does not name is let in only with such a line, or with a token that was made for it.
-    /// With --all or -l that holds for workers too
+    /// File of `NAME sha256:HEX` lines, read from the machines' consoles
+    ///
+    /// A control plane that is not named on the command line is approved only if this file lists it
+    /// or it used a token bound to its name. If you pass this file with --all or -l, the same
+    /// applies to workers.
     #[arg(long, value_name = "FILE")]
     pub fingerprints: Option<PathBuf>,
-    /// Role: picks the pool if the cluster has one pool of that role
+    /// Assign the cluster's only pool with this role
     #[arg(long, value_parser = ["worker", "control-plane"], conflicts_with = "pool")]
     pub role: Option<String>,
-    /// Pool
+    /// Pool to assign
     #[arg(long)]
     pub pool: Option<String>,
-    /// Name of the Kubernetes node [default: you are asked, and the host name is offered. Without a
-    /// question: what the pool's `names:` gives, or one made from pool and id]
+    /// Name of the Kubernetes node
+    ///
+    /// By default, the command prompts for a name and suggests the hostname. Without a prompt, the
+    /// name comes from the pool's `names:` pattern, or else from the pool name and node ID.
     #[arg(long)]
     pub name: Option<String>,
-    /// The machine was re-imaged: its new keys replace those of the node with the same hardware
+    /// Replace the keys of the node with the same hardware, after a re-image
     #[arg(long)]
     pub replace: bool,
-    /// It is another machine than the node of the same hardware, which stays: makers give one UUID
-    /// or serial to many
+    /// Approve as a separate node, although another node reports the same hardware
+    ///
+    /// Some vendors assign the same UUID or serial number to many machines. The existing node is
+    /// kept.
     #[arg(long, conflicts_with = "replace")]
     pub beside: bool,
-    /// It was removed by mistake and is unchanged: it goes on as the node that it was, without a
-    /// new join
+    /// Restore an unchanged machine that was removed by mistake, without rejoining
     #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "beside"])]
     pub undo: bool,
-    /// Replace even a node that answers: a working machine loses its place
+    /// Replace a node even if it still responds; the working machine is displaced
     #[arg(long, conflicts_with_all = ["matching", "returned", "undo"])]
     pub force: bool,
-    /// Approve what the server shows without comparing the fingerprint
+    /// Approve without comparing the fingerprint
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// An inventory.
+/// Arguments of `muster node import`.
 #[derive(Debug, Args)]
 pub struct ImportNodesArgs {
-    /// CSV with a header, JSON or YAML; - for standard input. Columns: name, pool, address, and
-    /// what tells the machine: mac, serial, uuid, hostname, asset, product, manufacturer,
-    /// board-serial, label.NAME. Files of NetBox, MAAS, Ansible, Metal3, Tinkerbell and OpenStack
-    /// are read as they are
+    /// Inventory as CSV with a header, JSON or YAML; - for standard input
+    ///
+    /// The columns are name, pool, address, and these machine identifiers: mac, serial, uuid,
+    /// hostname, asset, product, manufacturer, board-serial, label.NAME. Files from NetBox, MAAS,
+    /// Ansible, Metal3, Tinkerbell and OpenStack are accepted unmodified.
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Say what would change, and change nothing
+    /// Print the changes without applying them
     #[arg(long)]
     pub dry_run: bool,
-    /// A machine that is listed already under another name gets the name in this file
+    /// Rename machines that are already listed under a different name
     #[arg(long)]
     pub rename: bool,
 }
 
-/// Nodes, and why.
+/// Arguments of `muster node deny`, `retry`, `lock` and `unlock`.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// Ids, their first 8 or more characters, or names
+    /// Node names, IDs, or ID prefixes of at least 8 characters
     #[arg(value_name = "NODE", required_unless_present = "selector")]
     pub nodes: Vec<String>,
-    /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks
+    /// Select nodes by self-reported labels, e.g. rack=r7, and confirm the list
     #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
     pub selector: Option<LabelQuery>,
-    /// Why; kept with the event
+    /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// Nodes, or machines that wait.
+/// Arguments of `muster node remove`.
 #[derive(Debug, Args)]
 pub struct RemoveNodeArgs {
-    /// Ids, their first 8 or more characters, or names
+    /// Node names, IDs, or ID prefixes of at least 8 characters
     #[arg(value_name = "NODE", required_unless_present_any = ["waiting", "selector"])]
     pub nodes: Vec<String>,
-    /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks
+    /// Select nodes by self-reported labels, e.g. rack=r7, and confirm the list
     #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
     pub selector: Option<LabelQuery>,
-    /// All machines that wait for approval. Those that are still there ask again
+    /// Remove all machines pending approval; those still running will enrol again
     #[arg(long, conflicts_with_all = ["nodes", "selector", "reason", "force"])]
     pub waiting: bool,
-    /// With --waiting: only those from this address or network, such as 192.0.2.0/24
+    /// Limit --waiting to this source address or network, e.g. 192.0.2.0/24
     #[arg(long, conflicts_with_all = ["nodes", "selector"], value_name = "NETWORK", value_parser = network)]
     pub from: Option<IpNet>,
-    /// Why; kept with the event
+    /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Even the only control plane of a cluster
+    /// Remove the node even if it is the cluster's only control plane
     #[arg(long)]
     pub force: bool,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }

@@ -1,5 +1,6 @@
-//! Which global options each command uses. clap accepts them everywhere, so [`parse`] refuses those
-//! that the command would ignore: `--cluster` must never look like a restriction when it is none.
+//! Defines which global options each command accepts. clap accepts them on every command, so
+//! [`parse`] rejects those that the command would ignore. In particular, `--cluster` must never
+//! appear to restrict a command that it does not affect.
 
 use std::ffi::OsString;
 
@@ -14,30 +15,30 @@ use super::{
 #[cfg(test)]
 mod tests;
 
-/// The options of a command that prints through the console.
+/// Global options of commands that print through the console.
 const LOCAL: &[&str] = &["timeout", "quiet", "no_color"];
-/// The same, with a configuration file.
+/// Global options of commands that print through the console and read a configuration file.
 const CONFIGURED: &[&str] = &["timeout", "quiet", "no_color", "config"];
-/// The options of a command that calls the servers, and does not print which one.
+/// Global options of commands that call the servers but do not support `--verbose`.
 const CONNECTED: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server"];
-/// The options of an ordinary API client.
+/// Global options of ordinary API client commands.
 const CLIENT: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server", "verbose"];
-/// The options of a command that works on this host's server and prints by itself.
+/// Global options of commands that operate on this host's server and bypass the console.
 const HOST: &[&str] = &["timeout", "config"];
 
-/// The values of `--output` that a command supports besides the default.
+/// The `--output` values that a command supports in addition to the default.
 const TEXT: &[Format] = &[];
 const DOCUMENT: &[Format] = &[Format::Json, Format::Yaml];
 const NAMED: &[Format] = &[Format::Json, Format::Yaml, Format::Name];
 const TABLE: &[Format] = &[Format::Json, Format::Yaml, Format::Name, Format::Wide];
 
-/// The options that one command uses.
+/// The options that a command accepts.
 struct Accepted {
-    /// Ids of global options.
+    /// The clap IDs of the accepted global options.
     globals: &'static [&'static str],
     formats: &'static [Format],
     cluster: bool,
-    /// Ids of the command's own options that have no effect with its other arguments.
+    /// The clap IDs of the command's own options that have no effect given its other arguments.
     ignored: &'static [&'static str],
 }
 
@@ -56,11 +57,11 @@ impl Accepted {
     }
 }
 
-/// Parses a command line, beginning with the program's name.
+/// Parses a command line whose first item is the binary name.
 ///
 /// # Errors
-/// clap's errors, and a usage error for an option that the command would ignore. Environment
-/// variables apply to all commands, and are never refused.
+/// Returns any clap error, or a usage error for an option that the command would ignore. Values
+/// from environment variables are never rejected, because they apply to all commands.
 pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Cli, clap::Error> {
     let mut definition = definition();
     let matches = definition.try_get_matches_from_mut(line)?;
@@ -96,13 +97,13 @@ fn is_given(matches: &ArgMatches, id: &str) -> bool {
     matches.value_source(id) == Some(ValueSource::CommandLine)
 }
 
-/// Checks that `--cluster` does not contradict a cluster that an argument names.
+/// Checks that `--cluster` (`chosen`) does not contradict the cluster named by an argument.
 fn agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
     name.is_none() || name == chosen
 }
 
-/// Looks up what a command accepts. `chosen` is the value of `--cluster`. The matches have no
-/// wildcard, so that a new command needs a decision.
+/// Returns the options that `command` accepts. `chosen` is the value of `--cluster`. The matches
+/// have no wildcard arm, so that each new command must be listed explicitly.
 fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
     let client = |formats| accepts(CLIENT, formats);
     match command {
@@ -236,7 +237,7 @@ fn for_get(args: &GetArgs, chosen: Option<&str>) -> Accepted {
     }
 }
 
-/// Checks whether `--cluster` narrows or repeats what `describe` is given.
+/// Checks whether `--cluster` narrows or repeats the subject of `describe`.
 fn describes_in_cluster(args: &DescribeArgs, chosen: Option<&str>) -> bool {
     match args.id.as_deref().map(|id| (args.kind.as_str(), id)).or_else(|| args.kind.split_once('/')) {
         Some(("server" | "servers", _)) => false,

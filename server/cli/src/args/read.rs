@@ -1,112 +1,116 @@
-//! Reading: get, describe, wait, events, logs.
+//! Arguments of the read-only commands: get, describe, wait, events and logs.
 
 use clap::{Args, ValueEnum};
 
 use super::values::{self, Condition, LabelQuery, Subject};
 
-/// What can be listed.
+/// A resource kind that `muster get` can list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Kind {
-    /// Machines.
+    /// Nodes, and machines pending approval.
     #[value(alias = "node", alias = "no")]
     Nodes,
-    /// Clusters.
+    /// Kubernetes clusters.
     #[value(alias = "cluster")]
     Clusters,
     /// Pools of all clusters.
     #[value(alias = "pool")]
     Pools,
-    /// Enrolment and bootstrap tokens, never their secret part.
+    /// Enrolment and bootstrap tokens, without their secrets.
     #[value(alias = "token")]
     Tokens,
-    /// Who holds a step that must be serial, and who waits.
+    /// Permits that serialise cluster operations, with holders and waiters.
     #[value(alias = "permit")]
     Permits,
-    /// Muster's own servers.
+    /// Muster servers.
     #[value(alias = "server")]
     Servers,
-    /// Changes in the fleet, and what went wrong.
+    /// Fleet changes and failures.
     #[value(alias = "event", alias = "ev")]
     Events,
 }
 
-/// A list.
+/// Arguments of `muster get`.
 #[derive(Debug, Args)]
 pub struct GetArgs {
-    /// What to list
+    /// Resource kind to list
     #[arg(value_enum)]
     pub kind: Kind,
-    /// Only this one: id, its first 8 or more characters, or name; of nodes also the host name or
-    /// serial number that the machine claims
+    /// Show only this resource: name, ID, or ID prefix of at least 8 characters
+    ///
+    /// Nodes can also be selected by their self-reported hostname or serial number.
     pub id: Option<String>,
-    /// Only those with these labels, e.g. rack=r1,zone!=b,disk; of nodes those that the machine
-    /// claims
+    /// Label selector, e.g. rack=r1,zone!=b,disk; node labels are self-reported
     #[arg(short = 'l', long, value_name = "LABELS", value_parser = LabelQuery::parse)]
     pub selector: Option<LabelQuery>,
-    /// Only nodes of this pool, also those that wait to be let in there
+    /// Show only nodes of this pool, including those pending approval
     #[arg(long, value_name = "POOL")]
     pub pool: Option<String>,
-    /// Only nodes of this role
+    /// Show only nodes with this role
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
-    /// Only nodes in this phase, e.g. Ready or PendingApproval
+    /// Show only nodes in this phase, e.g. Ready or PendingApproval
     #[arg(long, value_name = "PHASE")]
     pub phase: Option<String>,
-    /// Go on and print each that changes
+    /// Watch for changes after listing
     #[arg(short, long)]
     pub watch: bool,
 }
 
 impl GetArgs {
-    /// All things of a kind, once.
+    /// Returns arguments that list all resources of `kind`, without filters or a watch.
     pub(crate) fn all(kind: Kind) -> Self {
         Self { kind, id: None, selector: None, pool: None, role: None, phase: None, watch: false }
     }
 }
 
-/// One thing.
+/// Arguments of `muster describe`.
 #[derive(Debug, Args)]
 pub struct DescribeArgs {
-    /// A machine's name, host name, serial number or id, or a cluster's name. Or a kind (node,
-    /// cluster, server), with its ID after a space or a slash
+    /// Node or cluster name, or a kind (node, cluster, server)
+    ///
+    /// A node can also be selected by hostname, serial number or ID. After a kind, give the ID
+    /// separated by a space or a slash.
     #[arg(value_name = "NAME")]
     pub kind: String,
-    /// After a kind: id, its first 8 or more characters, or name
+    /// Name, ID, or ID prefix of at least 8 characters, if a kind precedes it
     pub id: Option<String>,
 }
 
-/// A condition to wait for.
+/// Arguments of `muster wait`.
 #[derive(Debug, Args)]
 pub struct WaitArgs {
-    /// node/ID or cluster/NAME
+    /// Resource to wait for: node/ID or cluster/NAME
     #[arg(value_parser = Subject::parse)]
     pub subject: Subject,
-    /// phase=Ready for a node; ready, control-planes=3,workers=40 or version=v1.34.3 for a cluster;
-    /// condition=TYPE for both
+    /// Condition to wait for, e.g. phase=Ready (node) or ready (cluster)
+    ///
+    /// For a node: phase=Ready. For a cluster: ready, control-planes=3,workers=40 or
+    /// version=v1.34.3. For both: condition=TYPE.
     #[arg(long = "for", value_parser = Condition::parse, value_name = "CONDITION")]
     pub condition: Condition,
 }
 
-/// A list of events.
+/// Arguments of `muster events`.
 #[derive(Debug, Args)]
 pub struct EventsArgs {
-    /// Go on and print what comes
+    /// Watch for new events after listing
     #[arg(short, long)]
     pub watch: bool,
-    /// Only since then: a duration such as 1h, or a time in UTC, 2026-12-01 or 2026-12-01T08:00
+    /// Start time: a duration such as 1h, or a UTC time (2026-12-01, 2026-12-01T08:00)
     #[arg(long, value_parser = values::Since::parse, value_name = "WHEN")]
     pub since: Option<values::Since>,
-    /// Only of this node: id, its first 8 or more characters, or name
+    /// Show only this node's events: name, ID, or ID prefix of at least 8 characters
     #[arg(long, value_name = "NODE")]
     pub node: Option<String>,
 }
 
-/// Logs of a node.
+/// Arguments of `muster logs`.
 #[derive(Debug, Args)]
 pub struct LogsArgs {
-    /// node/ID, or the id or name alone
+    /// Node name or ID, optionally prefixed with node/
     pub node: String,
-    /// Go on and print what comes
+    /// Stream new output as it arrives
     #[arg(short, long)]
     pub follow: bool,
 }

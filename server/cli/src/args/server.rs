@@ -1,4 +1,4 @@
-//! `muster server …`, `muster authority …`, `muster seal …` and `muster operator …`.
+//! Arguments of `muster server`, `muster authority`, `muster seal` and `muster operator`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use super::values;
 
-/// Commands on Muster's own servers.
+/// Subcommands of `muster server`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerCommand {
     /// Initialise and start the packaged service on this host (as root)
@@ -15,51 +15,54 @@ pub enum ServerCommand {
     /// Creates the encrypted seal key if there is none, enables and starts muster.service, and
     /// waits until it is ready. A server without data creates a new fleet. Safe to repeat.
     Init(InitServerArgs),
-    /// Make this host ask to become one of a fleet's servers, and wait until an operator approves
-    /// it
+    /// Request to join this host to a fleet as a server, and wait for approval
     Join(JoinServerArgs),
-    /// List servers: what each is, how far it is, and how far behind the leader
+    /// List servers with their state, role, log index and replication lag
     List(ListServersArgs),
-    /// Make tokens with which servers ask to join
+    /// Create join tokens for new servers
     #[command(subcommand)]
     Token(ServerTokenCommand),
-    /// Let a server in as a learner, after comparing its key fingerprint with the one on its own
-    /// console
+    /// Approve a server as a learner after comparing its key fingerprint
     Approve(ApproveServerArgs),
-    /// Let a learner vote: it gets the data keys and its vote once it has kept up for a while
+    /// Promote a learner to voter
+    ///
+    /// The learner receives the data keys and becomes a voter once it has kept up with the leader
+    /// for a while.
     Promote(ServerArgs),
-    /// Take a server out for good: its id is never used again, and secrets get a new data key
+    /// Remove a server permanently and rotate the data key; its ID is never reused
     Remove(RemoveServerArgs),
-    /// Print the certificate of the fleet root, for a machine that fetches discovery files and
-    /// trusts nothing else
+    /// Print the fleet's root CA certificate
+    ///
+    /// Machines that fetch discovery files can use it as their trust anchor.
     Ca,
-    /// Have the leader step down for another voter, before its machine is maintained
+    /// Transfer leadership to another voter, e.g. before host maintenance
     TransferLeader(TransferLeaderArgs),
-    /// End an upgrade of the servers: put in force what only the new program knows, after which
-    /// none can go back
+    /// Finalise a server upgrade and enable the new version's features
+    ///
+    /// Servers cannot be downgraded afterwards.
     FinishUpgrade(FinishUpgradeArgs),
-    /// Have the called server put its state into a snapshot, which shortens its log
+    /// Take a Raft snapshot on the contacted server, which compacts its log
     Snapshot,
 }
 
-/// Commands on the fleet's own authorities.
+/// Subcommands of `muster authority`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum AuthorityCommand {
-    /// Which root there is, and who has not followed it yet
+    /// Show the root CA, and the servers and machines that still use the old one
     Status,
-    /// Make another root and other intermediates; the old ones count, too, until `finish`
+    /// Create new root and intermediate CAs; the old ones stay trusted until `finish`
     Rotate,
-    /// End what the old ones have issued
+    /// Finish the rotation and stop trusting certificates from the old CAs
     Finish(FinishRotationArgs),
 }
 
-/// The end of an exchange.
+/// Arguments of `muster authority finish`.
 #[derive(Debug, Clone, Args)]
 pub struct FinishRotationArgs {
-    /// Even if servers or machines are cut off by it
+    /// Finish even if servers or machines would lose access
     #[arg(long)]
     pub force: bool,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
@@ -72,179 +75,182 @@ pub struct InitServerArgs {
     pub no_start: bool,
 }
 
-/// A host that asks.
+/// Arguments of `muster server join`.
 #[derive(Debug, Clone, Args)]
 pub struct JoinServerArgs {
-    /// Enrolment listeners of the fleet's servers, e.g. https://192.0.2.1:9443
+    /// Enrolment URLs of the fleet's servers, e.g. https://192.0.2.1:9443
     #[arg(required = true, value_name = "URL")]
     pub urls: Vec<String>,
-    /// Pin of the fleet root, as `muster status` shows it
+    /// Pin of the fleet's root CA, as shown by `muster status`
     #[arg(long, value_name = "sha256:…")]
     pub ca: String,
-    /// File with a token of `muster server token create`; - for standard input. Not needed to go on
-    /// after an interruption
+    /// File with a token from `muster server token create`; - for standard input
+    ///
+    /// Not required when resuming an interrupted join.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-    /// Give up the fleet that this machine founded by itself, if nobody has used it
+    /// Discard the fleet that this host created on its own, if it was never used
     #[arg(long)]
     pub give_up_fleet: bool,
-    /// Do nothing if this machine is a server already; for what runs before each start
+    /// Do nothing if this host is already a server; for use in pre-start hooks
     #[arg(long)]
     pub if_new: bool,
-    /// Refused: an argument can be read by everyone on this machine
+    /// Always rejected, because other local users can read command-line arguments
     #[arg(long, hide = true, value_name = "TOKEN")]
     pub token: Option<String>,
-    /// Settings that the server will run with [default: /etc/muster/server.toml, if it is there]
-    // The same id as the global `--config`, which it takes the place of here.
+    /// Server configuration file [default: /etc/muster/server.toml, if it exists]
+    // Shares its clap ID with the global `--config`, and so overrides that option here.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
 }
 
-/// Commands on server tokens. They are listed and revoked like others: `muster token list`,
-/// `muster token revoke`.
+/// Subcommands of `muster server token`. Use `muster token list` and `muster token revoke` to list
+/// and revoke server tokens.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerTokenCommand {
-    /// Make a token on this machine; the servers get only its hash, so it is printed once
+    /// Create a single-use token; it is printed once, as the servers store only a hash
     Create(CreateServerTokenArgs),
 }
 
-/// A list of servers.
+/// Arguments of `muster server list`.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ListServersArgs {
-    /// Read the called server's local state without a quorum; the result may be outdated
+    /// Read the contacted server's local state without a quorum; it may be outdated
     #[arg(long)]
     pub stale: bool,
-    /// Also those that were removed
+    /// Include removed servers
     #[arg(long)]
     pub all: bool,
 }
 
-/// A server token to make. It works once.
+/// Arguments of `muster server token create`.
 #[derive(Debug, Clone, Args)]
 pub struct CreateServerTokenArgs {
-    /// How long it lives
+    /// Token lifetime
     #[arg(long, default_value = "1h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
 }
 
-/// A server.
+/// Arguments that select one server.
 #[derive(Debug, Clone, Args)]
 pub struct ServerArgs {
-    /// Id, as `muster server list` shows it
+    /// Server ID, as shown by `muster server list`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
 }
 
-/// The host to let in as a server.
+/// Arguments of `muster server approve`.
 #[derive(Debug, Clone, Args)]
 pub struct ApproveServerArgs {
-    /// Id, as `muster server list` shows it
+    /// Server ID, as shown by `muster server list`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
-    /// The key fingerprint that `muster server join` shows on its machine, in full; no question is
-    /// asked then
+    /// Full key fingerprint printed by `muster server join`; replaces the prompt
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
-    /// Approve what the fleet shows without comparing the fingerprint
+    /// Approve without comparing the fingerprint
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// The server to take out of the fleet.
+/// Arguments of `muster server remove`.
 #[derive(Debug, Clone, Args)]
 pub struct RemoveServerArgs {
-    /// Id, as `muster server list` shows it
+    /// Server ID, as shown by `muster server list`
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
-    /// Why; kept with the event
+    /// Reason to record in the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Even if the voters that remain may not be enough to go on, or if you are the operator of its
-    /// host
+    /// Remove even if quorum may be lost, or if you use that host's user account
     #[arg(long)]
     pub force: bool,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// Who is to lead.
+/// Arguments of `muster server transfer-leader`.
 #[derive(Debug, Clone, Args)]
 pub struct TransferLeaderArgs {
-    /// Id of a voter [default: the one that has kept up best]
+    /// ID of the voter to become leader [default: the most up-to-date voter]
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: Option<u64>,
 }
 
-/// The end of an upgrade.
+/// Arguments of `muster server finish-upgrade`.
 #[derive(Debug, Clone, Args)]
 pub struct FinishUpgradeArgs {
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// Commands on the keys that secrets are sealed with.
+/// Subcommands of `muster seal`.
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub enum SealCommand {
-    /// The data keys, how many secrets each of them seals, and which servers hold it
+    /// List the data keys, how many secrets each seals, and which servers hold it
     Status,
-    /// Start a new data key; what older ones seal is sealed anew, and then they are forgotten
+    /// Create a new data key, re-encrypt all secrets, then delete the old keys
     Rotate,
 }
 
-/// Commands on those who command the fleet.
+/// Subcommands of `muster operator`, which manages Muster users.
 #[derive(Debug, Clone, Subcommand)]
 pub enum OperatorCommand {
-    /// Who commands the fleet, with which key and role
+    /// List users with their roles and key fingerprints
     List,
-    /// Let somebody command the fleet; makes a folder for that person, with a key
+    /// Add a user and write their key and certificate to a directory
     Add(AddOperatorArgs),
-    /// Take that back for good, on all servers within seconds; lists what that operator made and
-    /// still counts
+    /// Revoke a user permanently
+    ///
+    /// Takes effect on all servers within seconds. Lists the credentials that the user created and
+    /// that are still valid.
     Revoke(RevokeOperatorArgs),
-    /// Another certificate for the key that is there; commands do so by themselves when two thirds
-    /// of its life are over
+    /// Renew your certificate, keeping the same key
+    ///
+    /// Other commands renew it automatically after two thirds of its lifetime.
     Renew,
 }
 
-/// `muster operator add`.
+/// Arguments of `muster operator add`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct AddOperatorArgs {
     /// Name of the person or pipeline: lower-case letters, digits and hyphens
     pub name: String,
-    /// What the operator may do
+    /// Role that determines the user's permissions
     #[arg(long, value_enum)]
     pub role: OperatorRole,
-    /// Empty or new folder for key, certificate and settings
+    /// New or empty directory for the key, certificate and client configuration
     #[arg(long, value_name = "FOLDER")]
     pub to: PathBuf,
 }
 
-/// `muster operator revoke`.
+/// Arguments of `muster operator revoke`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct RevokeOperatorArgs {
-    /// Name of the operator
+    /// User name
     pub name: String,
-    /// Also end the tokens and join lines of this operator, the operators it added, and theirs; you
-    /// yourself stay
+    /// Also revoke the user's tokens, join commands and the users they added
+    ///
+    /// Applies recursively to those users. Your own account is not revoked.
     #[arg(long)]
     pub with_all: bool,
-    /// Even if it is you
+    /// Allow revoking your own account
     #[arg(long)]
     pub force: bool,
-    /// Don't ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// What an operator may do. Each role may do all that the ones before it may.
+/// A user's role. Each role includes the permissions of the roles before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum OperatorRole {
-    /// Read and watch
+    /// Read and watch resources
     Look,
-    /// Let machines in or not, try them again, lock them
+    /// Also approve, deny, retry and lock machines
     Approve,
-    /// Everything
+    /// Perform any operation
     Administer,
 }

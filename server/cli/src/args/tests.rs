@@ -1,4 +1,4 @@
-//! Every command as it is typed.
+//! Parsing tests for every command.
 
 use std::time::Duration;
 
@@ -24,12 +24,12 @@ fn check_refused(line: &str, says: &str) {
 }
 
 #[test]
-fn the_definition_is_sound() {
+fn clap_definition_is_valid() {
     Cli::command().debug_assert();
 }
 
 #[test]
-fn serve_takes_its_own_configuration_file() {
+fn serve_accepts_own_config_file() {
     let Command::Serve(args) = command("serve --config /etc/x.toml --print-config") else { panic!() };
     assert_eq!((args.config.unwrap().to_str(), args.print_config), (Some("/etc/x.toml"), true));
     let Command::Serve(args) = command("serve") else { panic!() };
@@ -41,7 +41,7 @@ fn serve_takes_its_own_configuration_file() {
 }
 
 #[test]
-fn a_rehearsal_has_eleven_machines_unless_told_and_starts_no_servers_beside_a_fleet() {
+fn demo_defaults_and_conflicting_options() {
     let Command::Rehearse(args) = command("demo") else { panic!() };
     assert_eq!((args.nodes, args.control_planes, args.servers, args.fault), (11, 3, 3, None));
     let Command::Rehearse(args) = command("demo --nodes 1000 --on-fleet --fault machines-restart") else { panic!() };
@@ -51,7 +51,7 @@ fn a_rehearsal_has_eleven_machines_unless_told_and_starts_no_servers_beside_a_fl
 }
 
 #[test]
-fn clusters_are_created_imported_applied_listed_and_described() {
+fn cluster_subcommands_parse() {
     let line = "cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2 --key-algorithm ECDSA-P256 --pod-subnet 10.244.0.0/16";
     let Command::Cluster(ClusterCommand::Create(args)) = command(line) else { panic!() };
     assert_eq!(
@@ -86,7 +86,7 @@ fn clusters_are_created_imported_applied_listed_and_described() {
 }
 
 #[test]
-fn a_join_command_is_for_a_worker_and_two_hours_unless_told() {
+fn join_command_defaults_and_options() {
     let Command::JoinCommand(args) = command("join-command") else { panic!() };
     assert_eq!((args.role.as_deref(), args.ttl), (None, Duration::from_secs(7200)));
     let Command::JoinCommand(args) = command("join-command --role control-plane --ttl 30m --cluster prod") else {
@@ -100,7 +100,7 @@ fn a_join_command_is_for_a_worker_and_two_hours_unless_told() {
 }
 
 #[test]
-fn tokens_are_created_listed_revoked_and_renewed() {
+fn token_subcommands_parse() {
     let line =
         "token create --pool worker --ttl 1h30m --uses 5 --selector mac=52-54-00-12-34-AB --selector label.rack=r1";
     let Command::Token(TokenCommand::Create(args)) = command(line) else { panic!() };
@@ -120,7 +120,7 @@ fn tokens_are_created_listed_revoked_and_renewed() {
 }
 
 #[test]
-fn every_kind_can_be_listed_in_singular_and_plural() {
+fn get_accepts_singular_and_plural_kinds() {
     let kinds = [
         ("nodes", "node", Kind::Nodes),
         ("clusters", "cluster", Kind::Clusters),
@@ -147,7 +147,7 @@ fn every_kind_can_be_listed_in_singular_and_plural() {
 }
 
 #[test]
-fn waiting_names_a_subject_and_a_condition() {
+fn wait_parses_subject_and_condition() {
     let Command::Wait(args) = command("wait node/7f3c --for phase=Ready --timeout 30m") else { panic!() };
     assert_eq!((args.subject, args.condition), (Subject::Node("7f3c".into()), Condition::Phase("Ready".into())));
     let cli = parse("wait cluster/prod --for control-planes=3,workers=40 --timeout 45m").unwrap();
@@ -163,7 +163,7 @@ fn waiting_names_a_subject_and_a_condition() {
 }
 
 #[test]
-fn events_and_logs_take_their_options() {
+fn events_and_logs_options_parse() {
     let Command::Events(args) = command("events -w --since 1h --node 7f") else { panic!() };
     assert_eq!(
         (args.watch, args.since, args.node.as_deref()),
@@ -174,7 +174,7 @@ fn events_and_logs_take_their_options() {
 }
 
 #[test]
-fn nodes_are_approved_and_decided_on() {
+fn node_subcommands_parse() {
     let Command::Node(NodeCommand::Approve(args)) =
         command("node approve 7f --fingerprint sha256:00 --role worker --name n1 --replace")
     else {
@@ -207,7 +207,7 @@ fn nodes_are_approved_and_decided_on() {
 }
 
 #[test]
-fn servers_are_named_by_number_beside_the_global_option_of_that_name() {
+fn server_ids_parse_alongside_global_server_option() {
     let Command::Server(ServerCommand::Remove(args)) =
         command("server remove server/3 --force --reason burned --yes --server https://a:9445")
     else {
@@ -235,7 +235,7 @@ fn servers_are_named_by_number_beside_the_global_option_of_that_name() {
 }
 
 #[test]
-fn the_local_commands_parse() {
+fn local_commands_parse() {
     assert!(matches!(command("pin ca.crt"), Command::Pin(args) if args.file.to_str() == Some("ca.crt")));
     assert!(matches!(command("status"), Command::Status));
     assert!(matches!(command("describe node 7f"), Command::Describe(args) if args.id.as_deref() == Some("7f")));
@@ -252,7 +252,7 @@ fn the_local_commands_parse() {
 }
 
 #[test]
-fn global_options_may_stand_before_and_after_the_command() {
+fn global_options_parse_before_and_after_subcommand() {
     let options =
         "--context lab --cluster prod --server https://a,https://b --config c.toml -o yaml --no-color -q --timeout 5s";
     for line in [format!("{options} get nodes"), format!("get nodes {options}"), format!("get {options} nodes")] {
@@ -268,7 +268,7 @@ fn global_options_may_stand_before_and_after_the_command() {
 }
 
 #[test]
-fn durations_are_those_of_kubectl() {
+fn durations_use_kubectl_syntax() {
     for (text, ms) in [("500ms", 500), ("30s", 30_000), ("1h30m", 5_400_000), ("7d", 604_800_000), ("1m1s", 61_000)] {
         assert_eq!(values::duration(text), Ok(Duration::from_millis(ms)), "{text}");
     }
@@ -278,7 +278,7 @@ fn durations_are_those_of_kubectl() {
 }
 
 #[test]
-fn doctor_and_support_look_at_a_server_by_its_settings_and_keep_the_option_of_contexts() {
+fn doctor_and_support_options_parse() {
     let cli = parse("doctor --settings /etc/x.toml --config /c.toml").unwrap();
     assert_eq!(cli.globals.config.unwrap().to_str(), Some("/c.toml"));
     let Command::Doctor(args) = cli.command else { panic!() };

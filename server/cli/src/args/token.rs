@@ -1,4 +1,4 @@
-//! `muster token …`.
+//! Arguments of `muster token`.
 
 use std::time::Duration;
 
@@ -6,60 +6,62 @@ use clap::{Args, Subcommand};
 
 use super::values;
 
-/// Commands on enrolment tokens.
+/// Subcommands of `muster token`.
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {
-    /// Make a token on this machine; the server gets only its hash, so it is printed once
+    /// Create a token; it is printed once, as the servers store only a hash
     Create(CreateTokenArgs),
-    /// List tokens, never their secret part
+    /// List tokens, without their secrets
     List,
-    /// Void a token
+    /// Revoke tokens
     Revoke(RevokeTokenArgs),
-    /// Give a token more time
+    /// Extend a token's lifetime
     Renew(RenewTokenArgs),
 }
 
-/// A token to make.
+/// Arguments of `muster token create`.
 #[derive(Debug, Args)]
 pub struct CreateTokenArgs {
-    /// Pool whose machines it lets in
+    /// Pool that the token enrols machines into
     #[arg(long)]
     pub pool: Option<String>,
-    /// The one node it admits, by name
+    /// Bind the token to this node name
     #[arg(long, value_name = "NAME")]
     pub node: Option<String>,
-    /// How long it lives
+    /// Token lifetime
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
-    /// How many machines may use it [default: 1]. With --node: how often that machine may come back
-    /// without its keys, as one without a disk does at each reboot
+    /// Number of machines that may use the token [default: 1]
+    ///
+    /// With --node, this limits how often that machine may enrol without its keys. A diskless
+    /// machine does so at every reboot.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), value_name = "N")]
     pub uses: Option<u32>,
-    /// Only machines that claim this, e.g. mac=52:54:00:12:34:56 or label.rack=r1; may be repeated
+    /// Require a self-reported fact, e.g. mac=52:54:00:12:34:56 or label.rack=r1; repeatable
     #[arg(long, value_parser = values::selector_term, value_name = "KEY=VALUE")]
     pub selector: Vec<String>,
-    /// kubeadm's habit: see `muster join-command`
+    /// Always rejected; refers kubeadm users to `muster join-command`
     #[arg(long, hide = true)]
     pub print_join_command: bool,
 }
 
-/// A token to void.
+/// Arguments of `muster token revoke`.
 #[derive(Debug, Args)]
 pub struct RevokeTokenArgs {
-    /// Ids of tokens, or unique prefixes of them
+    /// Token IDs or unique ID prefixes
     #[arg(value_name = "ID", required = true)]
     pub ids: Vec<String>,
-    /// Do not ask
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
 }
 
-/// A token to keep.
+/// Arguments of `muster token renew`.
 #[derive(Debug, Args)]
 pub struct RenewTokenArgs {
-    /// Id of the token, or a unique prefix of it
+    /// Token ID or unique ID prefix
     pub id: String,
-    /// How long it lives from now on
+    /// New lifetime, counted from now
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
 }

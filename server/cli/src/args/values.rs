@@ -1,5 +1,4 @@
-//! The small languages inside arguments: durations, `kind/id`, conditions, label queries,
-//! selectors.
+//! Parsers for argument values: durations, `kind/id`, conditions, label queries and selectors.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,11 +6,10 @@ use std::time::Duration;
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use muster_cluster::{Selector, naming::NamePattern};
 
-/// Longest duration an argument may name: ten years, beyond which a typing error is likelier than a
-/// wish.
+/// Maximum accepted duration: 10 years. A longer one is most likely a typo.
 const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 
-/// Parses durations as kubectl and kubeadm write them: `30s`, `5m`, `1h30m`, `7d`, `500ms`.
+/// Parses a duration in kubectl and kubeadm syntax: `30s`, `5m`, `1h30m`, `7d`, `500ms`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     match humantime::parse_duration(text) {
         Ok(Duration::ZERO) | Err(_) => Err("a duration is like 30s, 5m, 1h30m or 7d".to_owned()),
@@ -23,14 +21,15 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
 /// The value of `--since`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Since {
-    /// So long ago.
+    /// A duration before now.
     Ago(Duration),
-    /// At this time.
+    /// An absolute time.
     At(Timestamp),
 }
 
 impl Since {
-    /// A date or a time without an offset is in UTC, as all times that Muster prints.
+    /// Parses a duration, date or time. A value without an offset is in UTC, like all times that
+    /// Muster prints.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let in_utc = || Some(text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
         match text.parse().ok().or_else(in_utc) {
@@ -39,7 +38,7 @@ impl Since {
         }
     }
 
-    /// The time that it stands for.
+    /// Resolves the value to an absolute time, relative to `now`.
     pub fn time(self, now: Timestamp) -> muster_proto::Timestamp {
         let seconds = match self {
             Self::Ago(ago) => now.as_second().saturating_sub(i64::try_from(ago.as_secs()).unwrap_or(i64::MAX)),
@@ -49,21 +48,21 @@ impl Since {
     }
 }
 
-/// Parses the `names:` of a pool. `id` stands for none.
+/// Parses a pool's `names:` pattern. `id` yields an empty pattern.
 pub(super) fn names(text: &str) -> Result<String, String> {
     if text == "id" { Ok(String::new()) } else { NamePattern::parse(text).map(|_| text.to_owned()) }
 }
 
-/// Parses a server's id: `3`, or `server/3` as lists print it.
+/// Parses a server ID, written as `3` or `server/3`.
 pub(super) fn server(text: &str) -> Result<u64, String> {
     let id = text.strip_prefix("server/").unwrap_or(text).parse().ok().filter(|id| *id != 0);
     id.ok_or_else(|| "a server's id is a number, as `muster server list` shows it".to_owned())
 }
 
-/// What a command is about: `node/ID` or `cluster/NAME`.
+/// The resource that a command refers to: `node/ID` or `cluster/NAME`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
-    /// A node, by id, its first 8 or more characters, or name.
+    /// A node, by name, ID, or ID prefix of at least 8 characters.
     Node(String),
     /// A cluster, by name or id.
     Cluster(String),
@@ -75,7 +74,7 @@ impl Subject {
         Self::of(kind, id)
     }
 
-    /// From a kind and an id, the kind in singular or plural.
+    /// Creates a subject from a kind (singular or plural) and an ID.
     pub fn of(kind: &str, id: &str) -> Result<Self, String> {
         if id.is_empty() {
             return Err(format!("{kind} needs an id: write node/ID or cluster/NAME"));
@@ -88,21 +87,21 @@ impl Subject {
     }
 }
 
-/// What is waited for.
+/// The condition that `muster wait` waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Condition {
-    /// A node is in this phase.
+    /// The node is in this phase.
     Phase(String),
-    /// A cluster's upgrade to this version has ended.
+    /// The cluster has finished upgrading to this version.
     Version(String),
     /// The condition of this type is healthy, for a node or a cluster.
     Healthy(String),
-    /// At least so many nodes of a cluster are Ready, and its control plane and DNS work. Without
-    /// either number: as many as its pools want.
+    /// At least the given numbers of nodes are Ready, and the cluster's control plane and DNS are
+    /// healthy. If both numbers are `None`, the pools' desired counts apply.
     Ready {
-        /// Control planes; `None`: any number.
+        /// Minimum number of Ready control planes, or `None` for any number.
         control_planes: Option<u32>,
-        /// Workers; `None`: any number.
+        /// Minimum number of Ready workers, or `None` for any number.
         workers: Option<u32>,
     },
 }
@@ -144,7 +143,7 @@ impl Condition {
     }
 }
 
-/// A label selector as kubectl writes it: `a=b,c!=d,e`.
+/// A label selector in kubectl syntax: `a=b,c!=d,e`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LabelQuery(Vec<LabelTerm>);
 
@@ -160,7 +159,7 @@ impl LabelQuery {
         text.split(',').map(LabelTerm::parse).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Whether `labels` have all that is asked for.
+    /// Checks whether `labels` satisfies every term of the query.
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.0.iter().all(|term| match term {
             LabelTerm::Is(key, value) => labels.get(key) == Some(value),
@@ -188,7 +187,7 @@ impl LabelTerm {
     }
 }
 
-/// Checks one `KEY=VALUE` that a machine must claim.
+/// Validates one `KEY=VALUE` term of a machine selector.
 pub(super) fn selector_term(text: &str) -> Result<String, String> {
     Selector::of_terms(&[text]).map(|_| text.to_owned())
 }

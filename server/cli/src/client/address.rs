@@ -1,16 +1,16 @@
-//! A server's address, as people write it.
+//! Parsing of user-supplied server addresses.
 
 use http::Uri;
 
 use crate::exit::{Exit, Failure};
 
-/// Port of the operator listener, taken when none is written.
+/// Default port of the admin API listener.
 const OPERATOR_PORT: u16 = 9445;
 
-/// `https://host:port` from a URL or from `host[:port]`.
+/// Parses a URL or `host[:port]` into `https://host:port`.
 ///
 /// # Errors
-/// If it is neither, or another scheme than https.
+/// Fails if `text` has neither form, or its scheme is not `https`.
 pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
     let wrong = |why: &str| {
         Failure::new(
@@ -27,7 +27,7 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
     if rest.is_empty() || rest.contains(['/', '?', '#', '@']) {
         return Err(wrong("it has more or less than host and port"));
     }
-    // Brackets are how an IPv6 address keeps its colons apart from that of the port.
+    // Colons inside brackets belong to an IPv6 address, not to the port.
     let has_port = rest.rfind(':').is_some_and(|colon| !rest[colon..].contains(']'));
     let authority = if has_port { rest.to_owned() } else { format!("{rest}:{OPERATOR_PORT}") };
     let uri: Uri = format!("https://{authority}/").parse().map_err(|_| wrong("it cannot be read"))?;
@@ -37,7 +37,7 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
     Ok(uri)
 }
 
-/// Host, without the brackets of IPv6, and port.
+/// Returns the host (without IPv6 brackets) and the port.
 pub(crate) fn host_and_port(server: &Uri) -> (&str, u16) {
     let host = server.host().unwrap_or_default();
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_port_may_be_left_out() {
+    fn port_is_optional() {
         let cases = [
             ("https://192.0.2.1:1234", "192.0.2.1:1234"),
             ("https://boot.prod/", "boot.prod:9445"),
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_server_is_refused() {
+    fn invalid_addresses_are_rejected() {
         for text in ["", "http://a", "https://", "https://a/b", "https://u@a", "a:b", "a:70000", "2001:db8::1", "a b"] {
             assert_eq!(parse(text).map_err(|failure| failure.exit), Err(Exit::Invalid), "{text:?}");
         }

@@ -1,4 +1,4 @@
-//! One connection to one server.
+//! Opens a TLS connection to a single server.
 
 use std::error::Error as StdError;
 use std::io::ErrorKind;
@@ -26,39 +26,40 @@ use crate::console::plain;
 use crate::context::Context;
 use crate::exit::{Exit, Failure};
 
-/// Longest a handshake may take; a server that is there answers in milliseconds.
+/// Handshake timeout. A running server normally responds within milliseconds.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
-/// Longest the first lookup of a server's name may take. A resolver waits 5 s for each name server
-/// that is dead, and asks three at most.
+/// Timeout for the first DNS lookup of a server. A resolver waits 5 s for each unreachable name
+/// server and tries at most 3.
 const LOOKUP_MAX: Duration = Duration::from_secs(15);
-/// How long to wait for a server to reject the certificate. It normally does so at once.
+/// How long to wait for a server to reject the client certificate. The rejection is normally
+/// immediate.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(2);
-/// How often an open stream is probed, so that a watch notices a server that lost its power.
+/// Interval between HTTP/2 keep-alive pings, so that a watch detects a server that lost power.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
-/// How long the answer to a probe may take.
+/// Timeout for the response to a keep-alive ping.
 const KEEP_ALIVE_MAX: Duration = Duration::from_secs(10);
 
-/// How a context's servers are called.
+/// TLS client configuration and root CA pin for the servers of a context.
 #[derive(Debug)]
 pub(super) struct Tls {
     config: Arc<ClientConfig>,
     pin: Pin,
-    /// Pin of the successor of the context's root, once a server has presented it.
+    /// Pin of the root CA that succeeds the context's root CA, once a server has presented it.
     successor: OnceLock<Pin>,
 }
 
 impl Tls {
-    /// Pin of the root that the fleet has now, if that is another one than the context's.
+    /// Returns the pin of the fleet's current root CA, if it differs from the context's pin.
     pub(super) fn successor(&self) -> Option<Pin> {
         self.successor.get().copied()
     }
 
-    /// The context's pin, or that of the root which the context's root has named as its successor.
+    /// Returns the pin of the successor root CA if one is known, otherwise the context's pin.
     pub(super) fn pin(&self) -> Pin {
         self.successor().unwrap_or(self.pin)
     }
 
-    /// Notes what the certificates of a verified connection say.
+    /// Records the successor root CA, if the verified certificate chain `shown` contains one.
     fn note(&self, shown: &[CertificateDer<'_>]) {
         if let Some(next) = successor(self.pin, shown).and_then(|root| Pin::of_certificate(&root).ok()) {
             self.successor.get_or_init(|| next);
@@ -66,10 +67,11 @@ impl Tls {
     }
 }
 
-/// The TLS settings of a context.
+/// Builds the TLS configuration for a context.
 ///
 /// # Errors
-/// If pin, certificate or key are missing or do not fit.
+/// Fails if the pin, certificate or key is missing or invalid, or the key does not match the
+/// certificate.
 pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("ca_hash of the context: {error}")))?;
@@ -98,15 +100,15 @@ pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
     Ok(Arc::new(Tls { config, pin, successor: OnceLock::new() }))
 }
 
-/// Connects, handshake included, within `limit` and a bound of our own.
+/// Connects to `server` within `limit`. The TLS handshake is also bounded by `CONNECT_MAX`.
 ///
 /// # Errors
-/// If the server is not reached or not trusted.
+/// Fails if the server is unreachable or not trusted.
 pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Result<Channel, Failure> {
     let (host, port) = host_and_port(server);
     let authority = muster_dial::authority(host, port);
-    // The addresses are remembered, and used when the lookup in `dial` is too slow. If the name
-    // does not resolve, `dial` says so.
+    // Resolved addresses are cached and used if the lookup in `dial` is too slow. `dial` reports
+    // resolution errors.
     let limit = after_lookup(muster_dial::resolve(&authority, LOOKUP_MAX), limit).await;
     let endpoint = Endpoint::from(server.clone())
         .http2_keep_alive_interval(KEEP_ALIVE)
@@ -123,16 +125,18 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     connector.connect(endpoint).await.map_err(|error| failure_of(server, &error))
 }
 
-/// Waits for a lookup, for at most three quarters of `limit`. Returns the time that is left.
+/// Waits for `lookup` for at most three quarters of `limit` and returns the remaining time.
 async fn after_lookup(lookup: impl Future, limit: Duration) -> Duration {
     let (began, least) = (Instant::now(), limit / 4);
     let _reported_later = tokio::time::timeout(limit - least, lookup).await;
     limit.saturating_sub(began.elapsed()).max(least)
 }
 
-/// Finds out whether the server rejects this operator's certificate. A server sends that alert
-/// after the handshake and then closes, so a client that has already sent a request may see only
-/// the close. This connection sends nothing.
+/// Checks whether the server rejects the client certificate, using a connection that sends no
+/// request.
+///
+/// A server sends the TLS alert after the handshake and then closes the connection, so a client
+/// that has already sent a request may see only the close.
 pub(super) async fn refusal(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
     let listen = async { dial(server, tls.config.clone(), REFUSAL_WITHIN).await?.read_u8().await };
     let error = tokio::time::timeout(REFUSAL_WITHIN, listen).await.ok()?.err()?;
@@ -141,7 +145,8 @@ pub(super) async fn refusal(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
 
 async fn dial(server: &Uri, tls: Arc<ClientConfig>, within: Duration) -> Result<TlsStream<TcpStream>, std::io::Error> {
     let (host, port) = host_and_port(server);
-    // The name is not verified: a server is identified by its certificate's SPIFFE id and the pin.
+    // The host name is not verified: a server is identified by its certificate's SPIFFE ID and the
+    // pin.
     let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
     let error =
         match muster_dial::tls(&muster_dial::authority(host, port), name, &TlsConnector::from(tls), within).await {
@@ -162,7 +167,8 @@ fn failure_of(server: &Uri, error: &(dyn StdError + 'static)) -> Failure {
     }
     let dialled = causes(error).find_map(|cause| cause.downcast_ref::<muster_dial::Error>());
     let why = dialled.map_or_else(|| in_one_line(error), ToString::to_string);
-    // Without a source it is no matter of certificates, also if its text names an alert of TLS.
+    // A dial error without a source is not a certificate problem, even if its text mentions a TLS
+    // alert.
     match Failure::of_tls(error).filter(|_| dialled.is_none_or(|dialled| dialled.source().is_some())) {
         Some(failure) => Failure { message: format!("{authority}: {}", failure.message), ..failure },
         None => Failure::new(Exit::Unreachable, format!("{authority}: {}", plain(&why))),
@@ -174,7 +180,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_lookup_of_a_name_does_not_use_up_the_time_of_the_handshake() {
+    async fn dns_lookup_leaves_time_for_handshake() {
         assert!(after_lookup(std::future::ready(()), Duration::from_secs(600)).await > Duration::from_secs(300));
         let limit = Duration::from_millis(40);
         assert_eq!(after_lookup(std::future::pending::<()>(), limit).await, limit / 4);

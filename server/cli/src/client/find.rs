@@ -1,4 +1,4 @@
-//! Resolves what people type, a name or a unique prefix of an id, to one record.
+//! Resolves a user-supplied name or unique ID prefix to a single resource.
 
 use muster_proto::admin::v1::{
     Cluster, Event, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListServersRequest, ListTokensRequest,
@@ -10,11 +10,11 @@ use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
 impl Session {
-    /// Finds the node to change by its id, a unique prefix of it, or its name. A host name or
-    /// serial number is not accepted, because it is only the machine's own claim.
+    /// Finds a node to modify by its ID, a unique ID prefix or its name. Host names and serial
+    /// numbers are not accepted, because they are self-reported by the machine.
     ///
     /// # Errors
-    /// If there is none, or more than one.
+    /// Fails unless exactly one node matches.
     pub(crate) async fn node_to_change(&self, text: &str, cluster: Option<&str>) -> Result<Node, Failure> {
         let node = self.node(text, cluster).await?;
         let text = text.strip_prefix("node/").unwrap_or(text);
@@ -27,11 +27,11 @@ impl Session {
             .with_next(format!("muster describe node {id}, then repeat with its id")))
     }
 
-    /// The node with this id, unique prefix of an id, name, host name or serial number; `node/`
-    /// before it is ignored.
+    /// Finds a node by ID, unique ID prefix, name, host name or serial number. Ignores a leading
+    /// `node/`.
     ///
     /// # Errors
-    /// If there is none, or more than one.
+    /// Fails unless exactly one node matches.
     pub(crate) async fn node(&self, text: &str, cluster: Option<&str>) -> Result<Node, Failure> {
         let text = text.strip_prefix("node/").unwrap_or(text);
         let request = ListNodesRequest {
@@ -43,10 +43,10 @@ impl Session {
         one_node(text, nodes.items)
     }
 
-    /// The cluster with this name, id or unique prefix of an id; `cluster/` before it is ignored.
+    /// Finds a cluster by name, ID or unique ID prefix. Ignores a leading `cluster/`.
     ///
     /// # Errors
-    /// If there is none, or more than one.
+    /// Fails unless exactly one cluster matches.
     pub(crate) async fn cluster(&self, text: &str) -> Result<Cluster, Failure> {
         let text = text.strip_prefix("cluster/").unwrap_or(text);
         let request = ListClustersRequest { cluster: text.to_owned() };
@@ -54,10 +54,10 @@ impl Session {
         one("cluster", text, clusters.items, |cluster| (&cluster.id, name_of(cluster)))
     }
 
-    /// The cluster that `--cluster` names, or else the only one there is.
+    /// Returns the cluster named by `--cluster`, or the fleet's only cluster if none is named.
     ///
     /// # Errors
-    /// If there is none, or several and none was named.
+    /// Fails if no cluster matches, or if several exist and none is named.
     pub(crate) async fn chosen_cluster(&self, named: Option<&str>) -> Result<Cluster, Failure> {
         if let Some(named) = named {
             return self.cluster(named).await;
@@ -76,10 +76,10 @@ impl Session {
         }
     }
 
-    /// The server with this id, removed ones included.
+    /// Finds a server by ID, including removed servers.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if no server has this ID.
     pub(crate) async fn a_server(&self, id: u64) -> Result<Server, Failure> {
         let request = ListServersRequest { server: id, ..ListServersRequest::default() };
         let found = self.call(async |mut client| client.list_servers(request).await).await?.items;
@@ -89,10 +89,10 @@ impl Session {
             .ok_or_else(|| Failure::new(Exit::Conflict, format!("no server {id}")).with_next("muster server list"))
     }
 
-    /// The server with this id as it was typed; `server/` before it is ignored.
+    /// Finds a server by a user-supplied ID. Ignores a leading `server/`.
     ///
     /// # Errors
-    /// If it is no number, or there is no such server.
+    /// Fails if `text` is not a number or no server has this ID.
     pub(crate) async fn server_named(&self, text: &str) -> Result<Server, Failure> {
         match text.strip_prefix("server/").unwrap_or(text).parse() {
             Ok(id) => self.a_server(id).await,
@@ -101,19 +101,19 @@ impl Session {
         }
     }
 
-    /// The events that are asked for.
+    /// Lists the events that match `request`.
     ///
     /// # Errors
-    /// If no server gives them.
+    /// Fails if the request fails or no server is reachable.
     pub(crate) async fn events(&self, request: &ListEventsRequest) -> Result<Vec<Event>, Failure> {
         let events = self.call(async |mut client| client.list_events(request.clone()).await).await?;
         Ok(events.items.into_iter().map(readable).collect())
     }
 
-    /// The token with this id or unique prefix of it; `token/` before it is ignored.
+    /// Finds a token by ID or unique ID prefix. Ignores a leading `token/`.
     ///
     /// # Errors
-    /// If there is none, or more than one.
+    /// Fails unless exactly one token matches.
     pub(crate) async fn token(&self, text: &str) -> Result<Token, Failure> {
         let text = text.strip_prefix("token/").unwrap_or(text);
         let request = ListTokensRequest::default();
@@ -123,12 +123,13 @@ impl Session {
     }
 }
 
-/// Drops an event's reason if only a newer server knows it: it has no name in JSON.
+/// Clears an event's reason if this version does not recognize it, because an unknown enum value
+/// cannot be serialized to JSON.
 pub(crate) fn readable(event: Event) -> Event {
     Event { reason: event.reason().into(), ..event }
 }
 
-/// The one that is meant, of the nodes that a server found for `text`.
+/// Selects the node that `text` refers to from the candidates that the server returned.
 pub(crate) fn one_node(text: &str, found: Vec<Node>) -> Result<Node, Failure> {
     one("node", text, found, |node| (&node.id, node.name.clone()))
 }
@@ -137,7 +138,7 @@ fn name_of(cluster: &Cluster) -> String {
     cluster.spec.as_ref().map(|spec| spec.read().name).unwrap_or_default()
 }
 
-/// Picks the one match. An exact id or name wins over prefix matches.
+/// Selects the single match. An exact ID or name takes precedence over prefix matches.
 fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) -> (&str, String)) -> Result<T, Failure> {
     if found.len() > 1 {
         let exact = |item: &T| {
@@ -150,7 +151,7 @@ fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) ->
     }
     match found.len() {
         0 => {
-            // Tokens have no names, so any prefix finds them.
+            // Tokens have no names, so ID prefixes of any length are accepted.
             let is_short =
                 kind != "token" && (1..8).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit());
             let hint = if is_short { "; a prefix of an id needs 8 characters" } else { "" };
@@ -182,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn one_candidate_is_it_and_none_is_not_found() {
+    fn single_candidate_matches_and_none_is_not_found() {
         assert_eq!(find("7f", &[("7f3c", "n1")]), Ok("7f3c"));
         let failure = find("7f", &[]).unwrap_err();
         assert_eq!(
@@ -192,19 +193,19 @@ mod tests {
     }
 
     #[test]
-    fn an_exact_name_comes_before_a_prefix() {
+    fn exact_name_takes_precedence_over_prefix() {
         assert_eq!(find("7f", &[("7f3c", "n1"), ("aa01", "7f")]), Ok("aa01"));
     }
 
     #[test]
-    fn several_candidates_are_listed() {
+    fn ambiguous_prefix_lists_candidates() {
         let failure = find("7f", &[("7f3c", "n1"), ("7f3d", "")]).unwrap_err();
         assert_eq!(failure.exit, Exit::Conflict);
         assert_eq!(failure.message, "\"7f\" is not one node but 2: 7f3c (n1), 7f3d");
     }
 
     #[test]
-    fn a_name_used_in_two_clusters_is_ambiguous() {
+    fn name_used_in_two_clusters_is_ambiguous() {
         assert_eq!(find("n1", &[("7f3c", "n1"), ("aa01", "n1")]).unwrap_err().exit, Exit::Conflict);
     }
 }

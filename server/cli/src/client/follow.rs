@@ -1,4 +1,4 @@
-//! Streams: read to their end, or followed over broken connections.
+//! Reads gRPC streams, either to their end or continuously with reconnection.
 
 use std::error::Error as _;
 use std::ops::ControlFlow;
@@ -10,24 +10,24 @@ use super::Session;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
-/// How long a broken stream is opened again and again.
+/// Retry policy for reopening a broken stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Patience {
-    /// Eight attempts in a row: enough for an election or a restart.
+    /// Retry up to 8 times, which covers a leader election or a server restart.
     Short,
-    /// Without limit. The caller applies its own timeout.
+    /// Retry indefinitely. The caller applies its own timeout.
     Endless,
 }
 
 const REOPENS_MAX: u32 = 8;
-/// Pause before a stream is opened again.
+/// Delay before each attempt to reopen a stream.
 const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 
 impl Session {
-    /// Reads `stream` until it ends or `each` breaks off.
+    /// Reads `stream` until it ends or `each` returns `Break`.
     ///
     /// # Errors
-    /// If the stream breaks, or `each` fails.
+    /// Fails if the stream breaks or `each` fails.
     pub(crate) async fn read<T>(
         &self,
         mut stream: Streaming<T>,
@@ -46,11 +46,12 @@ impl Session {
         }
     }
 
-    /// Opens a stream and reads it until `each` returns `Break`. A stream that ends or fails is
-    /// reopened, so the caller may see messages again.
+    /// Opens a stream and reads it until `each` returns `Break`. A stream that ends or breaks is
+    /// reopened, so the caller may see duplicate messages.
     ///
     /// # Errors
-    /// If the first opening fails, the server refuses, or `each` fails.
+    /// Fails if the stream cannot be opened initially, the server rejects the request, or `each`
+    /// fails.
     pub(crate) async fn follow<T>(
         &self,
         open: impl AsyncFn() -> Result<Streaming<T>, Failure>,
@@ -70,10 +71,10 @@ impl Session {
     }
 }
 
-/// What it means that a stream ended with this status.
+/// Converts the status that ended a stream into a [`Failure`].
 pub(super) fn broken(status: &Status) -> Failure {
-    // A broken connection, not a status from the server. The next connection reports the reason, if
-    // there is one.
+    // This is a transport error, not a status from the server. The next connection attempt reports
+    // the cause, if any.
     let is_broken = status.code() == Code::Unknown && status.source().is_some();
     let failure = Failure::of_status(status);
     if is_broken { Failure { exit: Exit::Unreachable, ..failure } } else { failure }
@@ -95,8 +96,8 @@ pub(super) async fn reopen<T>(
     }
 }
 
-/// Waits for `next` for as long as no server answers. When that is longer than a restart takes, it
-/// says so, and again when it is over.
+/// Retries `next` indefinitely while no server is reachable. If the outage lasts longer than a
+/// restart, prints a notice, and another one after reconnecting.
 pub(crate) async fn without_end<T>(
     console: &mut Console,
     mut next: impl AsyncFnMut(Patience) -> Result<T, Failure>,

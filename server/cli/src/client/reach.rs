@@ -1,4 +1,4 @@
-//! Probes that need no certificate: whether a port is open, and plain HTTP pages.
+//! Probes that need no client certificate: TCP port checks and plain HTTP requests.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -9,26 +9,27 @@ use muster_dial::{Fault, authority};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-/// A host that is there answers in milliseconds; a firewall that drops never does.
+/// Probe timeout. A reachable host responds within milliseconds; a firewall that drops packets
+/// never does.
 const WITHIN: Duration = Duration::from_secs(3);
-/// Bytes of a page of health or metrics.
+/// Maximum size of a health or metrics page, in bytes.
 const PAGE_MAX: u64 = 8 << 20;
 
-/// For a page that does not come.
+/// Error message for an HTTP request that times out after connecting.
 const STALLED: &str = "connected, but nothing comes: the program there hangs, or large packets are dropped (MTU)";
 
-/// How an attempt to open a TCP connection ended.
+/// The outcome of a TCP connection attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Connection {
-    /// A program listens there.
+    /// A process is listening on the port.
     Accepted,
-    /// The host is up, and no program listens there.
+    /// The host is up, but no process is listening on the port.
     Refused,
     /// The host is down, or a firewall drops the packets.
     NoAnswer,
-    /// There is no way to it from here, for this reason.
+    /// There is no route to the host. Contains the error message.
     NoRoute(String),
-    /// The name does not resolve, for this reason.
+    /// The host name does not resolve. Contains the error message.
     NoAddress(String),
 }
 
@@ -44,23 +45,23 @@ impl fmt::Display for Connection {
     }
 }
 
-/// The addresses of a host, and how the connection to one of them ended.
+/// The resolved addresses of a host and the outcome of connecting to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Reachability {
     pub(crate) addresses: Vec<IpAddr>,
     pub(crate) connection: Connection,
 }
 
-/// The addresses of a host, each once.
+/// Resolves `host` to its distinct IP addresses.
 ///
 /// # Errors
-/// What the resolver says.
+/// Returns the resolver's error message.
 pub(crate) async fn addresses(host: &str) -> Result<Vec<IpAddr>, String> {
     let found = muster_dial::resolve(&authority(host, 0), WITHIN).await?;
     Ok(found.iter().map(SocketAddr::ip).collect())
 }
 
-/// Opens a connection and closes it.
+/// Probes a TCP port by opening a connection and closing it again.
 pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
     let addresses = match addresses(host).await {
         Ok(addresses) => addresses,
@@ -78,7 +79,7 @@ pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
 /// Fetches a page over plain HTTP, reading at most `bytes_max`. No credentials are sent.
 ///
 /// # Errors
-/// If nobody answers in time.
+/// Fails if the connection fails or times out, or the response is not HTTP.
 pub(crate) async fn page(host: &str, port: u16, path: &str, bytes_max: u64) -> std::io::Result<String> {
     let mut stream = muster_dial::tcp(&authority(host, port), WITHIN).await.map_err(std::io::Error::other)?;
     let asked = timeout(WITHIN, async {
@@ -93,10 +94,10 @@ pub(crate) async fn page(host: &str, port: u16, path: &str, bytes_max: u64) -> s
     body.map(|(_, body)| body.to_owned()).ok_or_else(|| std::io::Error::other("it speaks no HTTP"))
 }
 
-/// Health, check by check, and metrics of the server whose HTTP listener that is.
+/// Fetches `/readyz?verbose` and `/metrics` from a server's HTTP listener.
 ///
 /// # Errors
-/// As [`page`].
+/// See [`page`].
 pub(crate) async fn health_and_metrics(host: &str, port: u16) -> std::io::Result<(String, String)> {
     let get = |path| page(host, port, path, PAGE_MAX);
     tokio::try_join!(get("/readyz?verbose"), get("/metrics"))
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_open_port_a_closed_one_and_a_name_that_leads_nowhere_are_told_apart() {
+    async fn probe_distinguishes_open_closed_and_unresolvable() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         assert_eq!(reach("127.0.0.1", port).await.connection, Connection::Accepted);
@@ -115,7 +116,7 @@ mod tests {
         let refused = reach("127.0.0.1", port).await;
         assert_eq!((refused.connection, refused.addresses), (Connection::Refused, vec!["127.0.0.1".parse().unwrap()]));
         assert!(matches!(reach("224.0.0.1", port).await.connection, Connection::NoRoute(_)));
-        // No resolver takes a label of 64 characters.
+        // DNS labels are limited to 63 characters.
         assert!(matches!(reach(&"x".repeat(64), port).await.connection, Connection::NoAddress(_)));
     }
 }

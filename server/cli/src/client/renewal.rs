@@ -1,5 +1,5 @@
-//! Renews an operator's certificate for the existing key. Only one file is replaced, so key and
-//! certificate always match.
+//! Renews a user's client certificate for the existing key. Only one file is replaced, so the key
+//! and certificate always match.
 
 use std::path::Path;
 
@@ -17,10 +17,11 @@ use crate::console::Console;
 use crate::context::Context;
 use crate::exit::{Exit, Failure};
 
-/// Refuses an expired certificate before a server does, to give a more helpful error.
+/// Rejects an expired client certificate locally, to give a more helpful error than the server
+/// would.
 ///
 /// # Errors
-/// If it has expired. The error says how to get a new one.
+/// Fails if the certificate has expired. The error explains how to get a new one.
 pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Failure> {
     // An unreadable certificate is reported later, when it is needed.
     let Ok(peer) = operator(context) else { return Ok(()) };
@@ -40,7 +41,7 @@ pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Fa
     )))
 }
 
-/// When the operator's certificate ends; `None` if it can't be read.
+/// Returns the expiry time of the client certificate, or `None` if it cannot be read.
 pub(crate) fn end(context: &Context) -> Option<Timestamp> {
     operator(context).ok().as_ref().map(end_of)
 }
@@ -63,12 +64,12 @@ pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut
     }
 }
 
-/// Asks for another certificate and puts it in the place of the present one. Gives when it ends,
-/// milliseconds since 1970.
+/// Requests a new client certificate and replaces the current file. Returns the new expiry time in
+/// Unix milliseconds.
 ///
 /// # Errors
-/// If the key can't be read, no voter signs, what comes is for somebody else, or the file can't be
-/// replaced.
+/// Fails if the key cannot be read, no voter signs the request, the issued certificate is for
+/// another identity or key, or the file cannot be replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
     let before = operator(context)?;
     let request = RenewOperatorRequest { request_id: request_id(), csr_der: request_for_file(&context.key)? };
@@ -86,27 +87,27 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
     Ok(after.not_after_ms)
 }
 
-/// The operator whom the context's certificate names.
+/// Returns the user identity in the context's client certificate.
 ///
 /// # Errors
-/// If the certificate can't be read.
+/// Fails if the certificate cannot be read.
 pub(crate) fn operator(context: &Context) -> Result<Peer, Failure> {
     let chain = CertificateDer::pem_file_iter(&context.certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let chain = chain.map_err(|error| failed(&context.certificate, &error))?;
     Peer::of_certificates(&chain).map_err(|error| failed(&context.certificate, &error))
 }
 
-/// PKCS#10 for the key in a file.
+/// Creates a PKCS#10 certificate signing request for the key stored at `key`.
 fn request_for_file(key: &Path) -> Result<Vec<u8>, Failure> {
     let der = PrivateKeyDer::from_pem_file(key).map_err(|error| failed(key, &error))?;
     let pair = KeyPair::try_from(&der).map_err(|error| failed(key, &error))?;
     request_for(&pair).map_err(|error| failed(key, &error))
 }
 
-/// PKCS#10 for a key; it names nobody.
+/// Creates a PKCS#10 certificate signing request with an empty subject.
 ///
 /// # Errors
-/// If signing fails.
+/// Fails if signing fails.
 pub(crate) fn request_for(pair: &KeyPair) -> Result<Vec<u8>, rcgen::Error> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -126,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_typed_nothing_for_a_year_is_told_what_brings_another_certificate() {
+    fn expired_certificate_error_explains_how_to_renew() {
         const NOW_MS: u64 = 1_800_000_000_000;
         let home = tempfile::tempdir().unwrap();
         let made = FleetPki::generate("f", NOW_MS).unwrap().pki.issue(&LeafTerms::operator("o"), NOW_MS).unwrap();

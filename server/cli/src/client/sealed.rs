@@ -1,26 +1,27 @@
-//! Detects a sealed server. It has no TLS key, so it answers plain HTTP on its operator port, with
-//! a health page that says why it is sealed.
+//! Detects a sealed server. A sealed server has no TLS key, so its admin port serves plain HTTP,
+//! with a health page that reports why it is sealed.
 
 use std::time::Duration;
 
 use super::reach::page;
 
-/// How long the question may take; the server has just answered.
+/// Timeout for the health request. It is short because the server has just responded.
 const WITHIN: Duration = Duration::from_secs(2);
-/// Bytes of an answer: a few lines.
+/// Maximum response size in bytes. The page has only a few lines.
 const ANSWER_MAX: u64 = 4096;
 /// The prefix of the line that gives the reason.
 const LINE: &str = "[-]seal failed: ";
-/// Maximum characters of the reason that are shown. It is unauthenticated.
+/// Maximum number of characters shown of the reason, which is unauthenticated.
 const REASON_MAX: usize = 300;
 
-/// The reason that a sealed server gives. It is unauthenticated, and was fetched without sending
+/// The reason reported by a sealed server. It is unauthenticated and is fetched without sending
 /// credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the server is sealed: {0} (said without TLS: anybody at that address could say it)")]
 pub(super) struct Sealed(pub(super) String);
 
-/// Asks for the reason; `None` if what answers is no sealed server.
+/// Fetches the reason why a server is sealed. Returns `None` if the endpoint is not a sealed
+/// server.
 pub(super) async fn ask(host: &str, port: u16) -> Option<Sealed> {
     let page = page(host, port, "/readyz", ANSWER_MAX);
     tokio::time::timeout(WITHIN, page).await.ok()?.ok().as_deref().and_then(reason)
@@ -36,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_sealed_server_gives_a_reason() {
+    fn reason_is_parsed_only_from_sealed_server() {
         let page =
             "HTTP/1.1 503 Service Unavailable\r\n\r\n[+]main-loop ok\n[-]seal failed: no key\nreadyz check failed\n";
         assert_eq!(reason(page), Some(Sealed("no key".to_owned())));

@@ -1,4 +1,4 @@
-//! Calls of one command, to whichever server of the context answers.
+//! Admin API calls with failover between the servers of a context.
 
 use std::cell::{Cell, RefCell};
 use std::error::Error as _;
@@ -23,19 +23,20 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::time_limit::timed_out;
 
-/// How long an answer may take if `--timeout` does not say.
+/// Response timeout used when `--timeout` is not given.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// Largest answer in bytes: ten thousand nodes with their facts and steps are about 30 MiB.
+/// Maximum response size in bytes. A list of 10,000 nodes with their facts and steps is about 30
+/// MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 
-/// The minimum share of that time for the answer of one server. A fail-over takes about a second, a
-/// response on a bad line a few.
+/// Minimum share of the response timeout given to each server. A failover takes about 1 s, and a
+/// response over a slow link a few seconds.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
 /// A client of the admin API.
 pub type Client = AdminServiceClient<Channel>;
 
-/// One call under way. It ends with the metadata of its answer.
+/// An in-flight call, which resolves to the response metadata.
 type Calling<'a> = std::pin::Pin<Box<dyn Future<Output = Result<MetadataMap, Status>> + 'a>>;
 
 /// A client for the servers of a context. It uses one server at a time, and tries the next when
@@ -45,12 +46,12 @@ pub struct Session {
     current: Cell<usize>,
     tls: Option<Arc<connect::Tls>>,
     timeout: Duration,
-    /// When all calls must have ended, if the command has a limit.
+    /// Deadline for all calls, if the command has an overall timeout.
     deadline: Cell<Option<Instant>>,
     told: RefCell<ResponseMetadata>,
     /// Where to warn that a response may be stale. With `None`, nothing is printed.
     words: RefCell<Option<Words>>,
-    /// Each warning is printed once.
+    /// Whether the stale-response warning was printed. Each warning is printed only once.
     has_said_past: Cell<bool>,
     has_said_not_trusted: Cell<bool>,
 }
@@ -60,37 +61,38 @@ struct Server {
     channel: tokio::sync::OnceCell<Channel>,
 }
 
-/// Why one server gave no answer.
+/// The reason why a call to one server failed.
 enum NoAnswer {
-    /// It said why, or was not reached.
+    /// The server returned an error or was unreachable.
     Failed(Failure),
-    /// Its certificate was not accepted, so nothing was sent to it. Its clock may be wrong, or its
-    /// address may be another machine's by now.
+    /// The server's certificate was rejected, so no request was sent. Its clock may be wrong, or
+    /// its address may now belong to another machine.
     NotTrusted(Failure),
-    /// The server took the request but did not answer in time. Retrying on another server is safe,
-    /// because a request id is applied once.
+    /// The server accepted the request but did not respond in time. Retrying on another server is
+    /// safe, because each request ID is applied only once.
     Silent(Failure),
 }
 
-/// A new id for a request that changes something. A retry with the same id is applied only once.
+/// Generates an ID for a mutating request. Retries with the same ID are applied only once.
 pub fn request_id() -> String {
     uuid::Uuid::new_v4().to_string()
 }
 
 impl Session {
-    /// For the context that options and environment choose. Nothing is connected yet.
+    /// Creates a session for the context selected by the flags and environment. Does not connect
+    /// yet.
     ///
     /// # Errors
-    /// If there is no usable context.
+    /// Fails if there is no usable context.
     #[cfg(test)]
     pub(crate) fn open(globals: &Globals, environment: &Environment) -> Result<Self, Failure> {
         Self::of_context(&context::choose(globals, environment)?, globals.timeout)
     }
 
-    /// To the voters of one context, whose paths are absolute.
+    /// Creates a session for the voters of `context`, whose file paths must be absolute.
     ///
     /// # Errors
-    /// If its servers, certificate or key can't be used.
+    /// Fails if the context's server addresses, certificate or key are invalid.
     pub fn of_context(context: &context::Context, timeout: Option<Duration>) -> Result<Self, Failure> {
         let servers = context.all_servers();
         let servers = servers.iter().map(|server| address::parse(server)).collect::<Result<Vec<_>, _>>()?;
@@ -112,19 +114,19 @@ impl Session {
         }
     }
 
-    /// A session over an existing in-process channel to this process's own server. `server` is its
-    /// public URL.
+    /// Creates a session over an in-process channel to this process's own server. `server` is that
+    /// server's public URL.
     pub fn inside(server: Uri, channel: Channel) -> Self {
         let channel = tokio::sync::OnceCell::new_with(Some(channel));
         Self { servers: vec![Server { uri: server, channel }], ..Self::new(Vec::new(), None, None) }
     }
 
-    /// Limits all calls together, from now on.
+    /// Sets a deadline, `limit` from now, that applies to all later calls together.
     pub(crate) fn end_within(&self, limit: Option<Duration>) {
         self.deadline.set(limit.map(|limit| Instant::now() + limit));
     }
 
-    /// `wanted`, or the time until the deadline if that is less.
+    /// Returns `wanted`, capped at the time remaining until the deadline.
     fn left_of(&self, wanted: Duration) -> Duration {
         self.deadline.get().map_or(wanted, |deadline| wanted.min(deadline.saturating_duration_since(Instant::now())))
     }
@@ -139,13 +141,13 @@ impl Session {
         self.told.borrow().clone()
     }
 
-    /// The fleet's pin from the context, whatever responses say. `answered` is used only inside a
-    /// server, which has no context.
+    /// Returns the root CA pin trusted by this session, ignoring any pin in a response. Falls back
+    /// to `answered` only for an in-process session, which has no context.
     pub(crate) fn pin_or(&self, answered: &str) -> String {
         self.tls.as_ref().map_or_else(|| answered.to_owned(), |tls| tls.pin().to_string())
     }
 
-    /// Pin of the root that the fleet has now, if that is another one than the context's.
+    /// Returns the pin of the fleet's current root CA, if it differs from the context's pin.
     pub(crate) fn next_pin(&self) -> Option<Pin> {
         self.tls.as_ref()?.successor()
     }
@@ -163,33 +165,34 @@ impl Session {
         }
     }
 
-    /// The server that answered last, or would be asked first.
+    /// Returns the URL of the current server: the one that last responded, or the next to be tried.
     pub(crate) fn server(&self) -> String {
         self.servers.get(self.current.get()).map(|server| server.uri.to_string()).unwrap_or_default()
     }
 
-    /// The same URL as contexts write it, without the trailing slash.
+    /// Returns the current server's URL as stored in contexts, without the trailing slash.
     pub(crate) fn url(&self) -> String {
         self.server().trim_end_matches('/').to_owned()
     }
 
-    /// If this server is the next to be called, moves on to the one after it.
+    /// Switches to the next server if `server` is the current one.
     pub(super) fn avoid(&self, server: &str) {
         if self.server() == server {
             self.current.set((self.current.get() + 1) % self.servers.len().max(1));
         }
     }
 
-    /// Makes one call, to each server in turn until one can serve it. For a stream this is its
-    /// opening. A server that does not answer in its share of the time is left for the next one.
+    /// Performs a call, trying each server in turn until one serves it. For a streaming RPC this
+    /// opens the stream. A server that does not respond within its share of the timeout is skipped.
     ///
-    /// `call` may be called several times and must then send the same request, its id included, so
-    /// that a change whose answer was lost is not made twice.
+    /// `call` may be invoked several times and must always send the same request, including its ID,
+    /// so that a change whose response was lost is not applied twice.
     ///
     /// # Errors
-    /// What the last server said, or why none was reached.
+    /// Returns the last server's error, or the reasons why no server could be reached.
     pub async fn call<T>(&self, call: impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, Failure> {
-        // The answer is put aside, so that all the rest is compiled once and not for each call.
+        // Pass the response through a cell so that `call_each` is compiled once, not once per
+        // response type.
         let answer = Cell::new(None);
         let (call, aside) = (&call, &answer);
         self.call_each(&|client| {
@@ -226,13 +229,13 @@ impl Session {
                 }
                 Err(NoAnswer::Failed(failure)) => failures.push(failure),
             }
-            // A server that has just failed must not be saved as the one that answers.
+            // Do not record a server that has just failed as the responding one.
             self.told.borrow_mut().servers.clear();
             self.current.set((self.current.get() + 1) % self.servers.len());
         }
         Err(silent.unwrap_or_else(|| match not_trusted {
             Some(first) if failures.is_empty() => first,
-            // It must not hide that the others are down.
+            // The trust error must not hide that the other servers are down.
             Some(first) => {
                 let others = unreachable(failures).message;
                 Failure { message: format!("{}\nThe others do not serve either: {others}", first.message), ..first }
@@ -241,11 +244,11 @@ impl Session {
         }))
     }
 
-    /// Like `call`, for requests that only some servers support: a refusal also moves on to the
-    /// next server.
+    /// Like `call`, but also tries the next server after a rejection. Used for requests that only
+    /// some servers support.
     ///
     /// # Errors
-    /// What the last one said.
+    /// Returns the last server's error.
     pub(crate) async fn call_any<T>(
         &self,
         call: impl AsyncFn(Client) -> Result<Response<T>, Status>,
@@ -262,7 +265,7 @@ impl Session {
 
     async fn attempt<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), NoAnswer> {
         let servers = u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1);
-        // Each server has a share of the time, so that one that hangs leaves time for the others.
+        // Split the timeout between the servers, so that a hung server leaves time for the others.
         let share = self.timeout / servers;
         let channel = self.channel(self.left_of(share)).await.map_err(|failure| match failure.exit {
             Exit::Unreachable | Exit::Sealed => NoAnswer::Failed(failure),
@@ -317,7 +320,7 @@ impl Session {
     }
 }
 
-/// Refuses to connect without TLS. Only tests do that, to their own servers on loopback.
+/// Returns an error, because only tests may connect without TLS (to their own servers on loopback).
 #[cfg(not(test))]
 async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
     Err(Failure::new(Exit::Invalid, format!("{server} cannot be called without TLS")))

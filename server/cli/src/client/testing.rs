@@ -1,4 +1,5 @@
-//! A server of this process that answers from a few lists, so that commands can be run whole.
+//! An in-process fake admin API server, backed by in-memory lists, for end-to-end tests of
+//! commands.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -22,7 +23,7 @@ pub(crate) use world::World;
 type RpcResult<T> = Result<Response<T>, Refusal>;
 type Items<T> = Pin<Box<dyn Stream<Item = Result<T, Refusal>> + Send>>;
 
-/// A handle on the world of a running server.
+/// A handle to the state of a running fake server.
 #[derive(Clone)]
 pub(crate) struct Fake(Arc<Mutex<World>>);
 

@@ -1,5 +1,5 @@
-//! Real handshakes with servers of this process: who is trusted, who is let in, and which server is
-//! asked next.
+//! Tests of server trust, client authentication and failover, using real TLS handshakes with
+//! in-process servers.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::args::Globals;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// Bytes in flight between a TLS connection and the service behind it.
+/// Buffer size in bytes between a TLS connection and the service behind it.
 const PIPE: usize = 64 << 10;
 
 #[expect(clippy::disallowed_methods, reason = "the handshakes under test look at the real clock")]
@@ -31,7 +31,7 @@ fn mk_fleet(name: &str) -> FleetPki {
     FleetPki::generate(name, now_ms()).unwrap().pki
 }
 
-/// An operator listener of `fleet`; returns its URL.
+/// Starts an admin API listener for `fleet` and returns its URL.
 async fn serve(fleet: &FleetPki, fake: Fake) -> String {
     let identity = fleet.issue(&LeafTerms::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
     let verifier = fleet.anchors().unwrap().role_verifier(Role::Operator).unwrap();
@@ -55,13 +55,13 @@ async fn serve(fleet: &FleetPki, fake: Fake) -> String {
     url
 }
 
-/// An address where nobody listens.
+/// Returns the URL of a closed port.
 async fn mk_dead_url() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     format!("https://{}", listener.local_addr().unwrap())
 }
 
-/// A session as an operator has it: by files and a context.
+/// Writes a certificate, key and context to `folder` and opens a session from them.
 fn mk_session(folder: &Path, servers: &[&str], fleet: &FleetPki, role: Role) -> Result<Session, Failure> {
     let terms = LeafTerms { role, ..LeafTerms::operator("alice") };
     let identity = fleet.issue(&terms, now_ms()).unwrap();
@@ -99,7 +99,7 @@ async fn status(session: &Session) -> Result<String, Failure> {
 }
 
 #[tokio::test]
-async fn an_operator_reaches_a_server_that_the_pin_vouches_for() {
+async fn client_connects_to_server_matching_pin() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let url = serve(&fleet, mk_fake()).await;
     let session = mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap();
@@ -107,7 +107,7 @@ async fn an_operator_reaches_a_server_that_the_pin_vouches_for() {
 }
 
 #[tokio::test]
-async fn a_server_of_another_fleet_is_not_trusted_and_the_pins_are_named() {
+async fn server_of_other_fleet_is_untrusted_and_pin_is_reported() {
     let (folder, fleet, other) = (tempfile::tempdir().unwrap(), mk_fleet("f1"), mk_fleet("f2"));
     let url = serve(&other, mk_fake()).await;
     let session = mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap();
@@ -119,7 +119,7 @@ async fn a_server_of_another_fleet_is_not_trusted_and_the_pins_are_named() {
 }
 
 #[tokio::test]
-async fn a_node_is_no_operator() {
+async fn node_certificate_is_rejected_by_admin_api() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let url = serve(&fleet, mk_fake()).await;
     let session = mk_session(folder.path(), &[&url], &fleet, Role::Node).unwrap();
@@ -128,7 +128,7 @@ async fn a_node_is_no_operator() {
 }
 
 #[tokio::test]
-async fn a_refused_certificate_is_heard_of_although_the_connection_ended_without_a_word() {
+async fn probe_detects_rejected_client_certificate() {
     let fleet = mk_fleet("f1");
     let url = serve(&fleet, mk_fake()).await;
     for (role, refused) in [(Role::Node, Some(Exit::NotAllowed)), (Role::Operator, None)] {
@@ -142,7 +142,7 @@ async fn a_refused_certificate_is_heard_of_although_the_connection_ended_without
 }
 
 #[tokio::test]
-async fn a_server_that_is_down_is_passed_over() {
+async fn unreachable_server_is_skipped() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (dead, live) = (mk_dead_url().await, serve(&fleet, mk_fake()).await);
     let session = mk_session(folder.path(), &[&dead, &live], &fleet, Role::Operator).unwrap();
@@ -150,7 +150,7 @@ async fn a_server_that_is_down_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_trusted_is_passed_over_and_named_if_no_other_answers() {
+async fn untrusted_server_is_skipped_and_reported_if_all_fail() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (stranger, live) = (serve(&mk_fleet("f2"), mk_fake()).await, serve(&fleet, mk_fake()).await);
     let session = mk_session(folder.path(), &[&stranger, &live], &fleet, Role::Operator).unwrap();
@@ -165,18 +165,18 @@ async fn a_server_that_is_not_trusted_is_passed_over_and_named_if_no_other_answe
 }
 
 #[tokio::test]
-async fn a_server_that_cannot_serve_now_is_passed_over_with_the_same_request() {
+async fn unavailable_server_fails_over_to_next() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let leaderless = Fake::new(World { refuse: Some(tonic::Status::unavailable("no leader")), ..World::default() });
     let (first, second) = (serve(&fleet, leaderless).await, serve(&fleet, mk_fake()).await);
     let session = mk_session(folder.path(), &[&first, &second], &fleet, Role::Operator).unwrap();
     assert_eq!(status(&session).await, Ok("f1".to_owned()));
-    // The next call begins with the server that answered.
+    // The next call starts with the server that responded.
     assert!(session.server().starts_with(&second), "{}", session.server());
 }
 
 #[tokio::test]
-async fn if_no_server_can_be_used_each_is_named_with_its_reason() {
+async fn error_lists_each_server_when_all_fail() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let (one, two) = (mk_dead_url().await, mk_dead_url().await);
     let session = mk_session(folder.path(), &[&one, &two], &fleet, Role::Operator).unwrap();
@@ -190,10 +190,10 @@ async fn if_no_server_can_be_used_each_is_named_with_its_reason() {
 }
 
 #[tokio::test]
-async fn a_server_that_says_nothing_does_not_hold_a_command_for_ever() {
+async fn unresponsive_server_times_out() {
     let fleet = mk_fleet("f1");
     let folder = tempfile::tempdir().unwrap();
-    // Connections are taken by the kernel and never answered.
+    // The kernel accepts connections, but nothing ever responds.
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("https://{}", silent.local_addr().unwrap());
     drop(mk_session(folder.path(), &[&url], &fleet, Role::Operator).unwrap());
@@ -208,7 +208,7 @@ async fn a_server_that_says_nothing_does_not_hold_a_command_for_ever() {
 }
 
 #[tokio::test]
-async fn an_answer_of_many_megabytes_arrives() {
+async fn multi_megabyte_response_is_received() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     let node =
         |n: u32| muster_proto::admin::v1::Node { id: n.to_string(), message: "x".repeat(1000), ..Default::default() };
@@ -221,7 +221,7 @@ async fn an_answer_of_many_megabytes_arrives() {
 }
 
 #[test]
-fn a_context_that_cannot_work_is_refused_before_anything_is_called() {
+fn invalid_context_is_rejected_before_connecting() {
     let (folder, fleet) = (tempfile::tempdir().unwrap(), mk_fleet("f1"));
     drop(mk_session(folder.path(), &["https://a"], &fleet, Role::Operator).unwrap());
     let path = folder.path().join("config.toml");

@@ -1,24 +1,24 @@
-//! The metadata of a response: the voters' addresses, the removed servers, and whether the response
-//! is unconfirmed by a majority.
+//! Parses response metadata: the voters' addresses, the removed servers, and whether a quorum
+//! confirmed the response.
 
 use tonic::metadata::MetadataMap;
 
 use super::address;
 use crate::console::span;
 
-/// URLs of all voters, separated by commas.
+/// Metadata key for the comma-separated URLs of all voters.
 const SERVERS_KEY: &str = "muster-servers";
-/// Servers that were removed: the fleet's id, a slash, and their numbers, separated by commas.
+/// Metadata key for removed servers: the fleet ID, a slash, and comma-separated server IDs.
 const REMOVED_KEY: &str = "muster-removed-servers";
-/// For how long no majority has been heard of, milliseconds.
+/// Metadata key for the time since the server last had contact with a quorum, in milliseconds.
 const UNCONFIRMED_KEY: &str = "muster-unconfirmed-ms";
-/// Most servers that are remembered.
+/// Maximum number of server URLs accepted from a response.
 const SERVERS_MAX: usize = 64;
 
 /// The metadata of one response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ResponseMetadata {
-    /// The fleet's servers; none if it did not say, or if what it says may be old.
+    /// The voters' URLs. Empty if the response did not include them or may be stale.
     pub(crate) servers: Vec<String>,
     /// `FLEET/NUMBER` of each removed server. Removal is permanent, so this is taken from stale
     /// responses too.
@@ -39,7 +39,7 @@ impl ResponseMetadata {
         Self { servers: if are_servers { urls } else { Vec::new() }, removed, unconfirmed_ms }
     }
 
-    /// The warning for a response that may be stale; `None` if a majority has confirmed it.
+    /// Returns a warning if the response may be stale, or `None` if a quorum confirmed it.
     pub(super) fn warning(&self) -> Option<String> {
         let age = match self.unconfirmed_ms? {
             u64::MAX => "its last start".to_owned(),
@@ -65,14 +65,14 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_a_majority_stands_behind_tells_of_the_servers() {
+    fn confirmed_response_provides_server_list() {
         let both = told(&[(SERVERS_KEY, "https://a:9445,https://b:9445")]);
         assert_eq!((both.servers.len(), both.warning()), (2, None));
         assert_eq!(told(&[]), ResponseMetadata::default());
     }
 
     #[test]
-    fn an_answer_from_the_past_says_so_and_teaches_nothing() {
+    fn stale_response_warns_and_omits_server_list() {
         let old = told(&[(SERVERS_KEY, "https://a:9445"), (UNCONFIRMED_KEY, "70123")]);
         assert!(old.servers.is_empty());
         assert!(old.warning().unwrap().starts_with("as of 70s ago: no majority"), "{:?}", old.warning());
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_with_something_else_in_it_is_left_alone() {
+    fn server_list_with_invalid_url_is_ignored() {
         assert!(told(&[(SERVERS_KEY, "https://a:9445,http://b")]).servers.is_empty());
     }
 }

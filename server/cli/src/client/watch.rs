@@ -1,4 +1,4 @@
-//! The `Watch` call, followed over broken connections and from one server to the next.
+//! A client for the `Watch` RPC that reconnects and fails over between servers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,47 +11,49 @@ use super::follow::{broken, reopen};
 use super::{Patience, Session};
 use crate::exit::{Exit, Failure};
 
-/// A server sends `Synced` every two seconds, but may wait for a majority before the first. One
-/// that sends nothing for this long is stuck.
+/// Time without a message after which the server is considered stuck. A server sends `Synced` every
+/// 2 s, but may wait for a quorum before the first one.
 const HEARTBEAT_WITHIN: Duration = Duration::from_secs(15);
 
-/// An update to a copy of the fleet's records. Reconnects and new lists are hidden from the caller.
+/// An update to a local copy of the fleet's resources. Reconnects and relists are hidden from the
+/// caller.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Update {
-    /// The current value of the thing with this id. It may be unchanged.
+    /// The current value of the resource with this ID. It may be unchanged.
     Put(String, Box<Item>),
-    /// A thing that was put is gone, or no longer asked for.
+    /// A previously reported resource was deleted or no longer matches the filters.
     Removed(Kind, String),
-    /// That was all for now.
+    /// All changes so far have been delivered.
     Synced,
 }
 
-/// One watch, and how far it has come.
+/// A resumable watch on the fleet's resources.
 pub struct Watch {
     request: WatchRequest,
     stream: Option<Streaming<WatchResponse>>,
-    /// The server that was watched last; empty before the first.
+    /// URL of the last watched server. Empty before the first connection.
     server: String,
-    /// What the caller has.
+    /// The resources that have been reported to the caller.
     known: BTreeSet<(Kind, String)>,
-    /// The things that were known before a new list began, and have not appeared in it yet.
+    /// The resources that were known before a relist began and have not yet appeared in it.
     unlisted: BTreeSet<(Kind, String)>,
-    /// `Synced` has come, and is passed on after the removal of what is `unlisted`.
+    /// Whether `Synced` was received. It is forwarded after the removals for `unlisted`.
     is_synced: bool,
 }
 
 impl Watch {
-    /// Of these kinds, with the filters of `request`. Nothing is called yet.
+    /// Creates a watch for `kinds` with the filters in `request`. Does not connect yet.
     pub fn new(kinds: &[Kind], request: WatchRequest) -> Self {
         let request = WatchRequest { kinds: kinds.iter().map(|kind| (*kind).into()).collect(), ..request };
         let (known, unlisted) = Default::default();
         Self { request, stream: None, server: String::new(), known, unlisted, is_synced: false }
     }
 
-    /// The next update. After a break it goes on at whichever server answers.
+    /// Returns the next update. If the stream breaks, resumes on any reachable server.
     ///
     /// # Errors
-    /// If the first opening fails, later ones fail too often, or a server refuses.
+    /// Fails if the initial connection fails, the retries allowed by `patience` are exhausted, or a
+    /// server rejects the request.
     pub async fn next(&mut self, session: &Session, patience: Patience) -> Result<Update, Failure> {
         match self.try_next(session).await {
             Err(failure) if failure.exit == Exit::Unreachable && !self.server.is_empty() => {
@@ -62,12 +64,12 @@ impl Watch {
         }
     }
 
-    /// Makes the session try the server whose stream broke last of all.
+    /// Makes `session` try the most recently watched server last.
     pub(crate) fn avoid_last_server(&self, session: &Session) {
         session.avoid(&self.server);
     }
 
-    /// The next update, or why the stream broke. The next call opens it again.
+    /// Returns the next update without retrying. After an error, the next call reopens the stream.
     pub(crate) async fn try_next(&mut self, session: &Session) -> Result<Update, Failure> {
         loop {
             if self.is_synced {
@@ -93,7 +95,7 @@ impl Watch {
                     }
                 }
                 Some(Change::Synced(synced)) => (self.request.revision, self.is_synced) = (synced.revision, true),
-                // A message of a newer server.
+                // An unknown message type from a newer server.
                 None => {}
             }
         }

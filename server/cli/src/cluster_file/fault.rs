@@ -1,4 +1,4 @@
-//! A fault in a cluster file, shown with the line it is on.
+//! Formats cluster file errors together with the offending source line.
 
 use std::fmt::Write as _;
 
@@ -8,10 +8,11 @@ use crate::console::plain;
 use crate::exit::{Exit, Failure};
 use muster_kubeadm::suggestion::suggestion;
 
-/// Longest line that is shown, in characters; files of one long line exist.
+/// Maximum length of a source line shown in an error, in characters. Some files consist of one long
+/// line.
 const SHOWN_MAX: usize = 160;
 
-/// The file that has the fault.
+/// The text and name of the file that an error refers to.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Source<'a> {
     pub(super) text: &'a str,
@@ -19,12 +20,13 @@ pub(super) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Converts an error of the YAML parser, with a better message where possible.
+    /// Converts a YAML parser error into a [`Failure`], improving the message where possible.
     pub(super) fn unreadable(&self, error: &Error) -> Failure {
         Failure::new(Exit::Invalid, self.words(error.location(), &of_yaml(error)))
     }
 
-    /// `file:line:column: problem`, then the line with a mark below it.
+    /// Formats `file:line:column: problem`, followed by the source line and a caret under the
+    /// column.
     pub(super) fn words(&self, at: Option<Location>, problem: &str) -> String {
         let Some(at) = at.filter(|at| at.line() > 0) else { return format!("{}: {problem}", self.file) };
         let mut message = format!("{}:{}:{}: {problem}", self.file, at.line(), at.column());

@@ -1,4 +1,4 @@
-//! Where in a YAML text each value stands.
+//! Maps the values of a YAML document to their source locations.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -8,18 +8,19 @@ use serde::{
 };
 use serde_saphyr::{Location, Spanned};
 
-/// The values in an object by their key, those in a list by their number; none in anything else.
+/// The source spans of a value's children: by key for a mapping, by index for a sequence. Empty for
+/// a scalar.
 #[derive(Debug, Default)]
 pub(super) struct Spans(BTreeMap<String, Spanned<Spans>>);
 
-/// The places of all values; none if the text can't be read.
+/// Returns the spans of all values in `text`, or no spans if it cannot be parsed.
 pub(super) fn of(text: &str) -> Spans {
     serde_saphyr::from_str(text).unwrap_or_default()
 }
 
 impl Spans {
-    /// The position of the value at a path such as `spec.pools[0].name`, or else of its nearest
-    /// parent.
+    /// Returns the location of the value at a path such as `spec.pools[0].name`, falling back to
+    /// its nearest ancestor.
     pub(super) fn find(&self, path: &str) -> Option<Location> {
         let (mut inside, mut found) = (self, None);
         for part in path.split(['.', '[']) {

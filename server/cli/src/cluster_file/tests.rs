@@ -1,4 +1,4 @@
-//! Good and bad cluster files.
+//! Tests with valid and invalid cluster files.
 
 use serde_json::json;
 
@@ -34,7 +34,7 @@ fn check_refused(text: &str, expected: &str) {
 }
 
 #[test]
-fn every_field_of_the_file_is_in_the_spec() {
+fn every_field_is_parsed_into_spec() {
     let expected = json!({
         "name": "prod",
         "kubernetes": {
@@ -59,12 +59,13 @@ fn every_field_of_the_file_is_in_the_spec() {
 }
 
 #[test]
-fn a_kubeadm_file_is_met_with_the_command_that_makes_a_cluster_file_of_it() {
+fn kubeadm_file_error_suggests_import_command() {
     let failure = read("apiVersion: kubeadm.k8s.io/v1beta4\nkind: InitConfiguration\n", "kubeadm.yaml").unwrap_err();
     assert!(failure.next.unwrap().contains("muster cluster import --kubeadm kubeadm.yaml"));
 }
 
-/// Files of the folder `field` that can't be taken, and a part of what is said. All others can.
+/// The invalid files in `tests/vectors/field`, each with a fragment of the expected error. All
+/// other files there are valid.
 const REFUSED: &[(&str, &str)] = &[
     ("01-repeated-extra-args-old", "\"service-account-issuer\" is given more than once"),
     ("03-pod-subnet-against-node-mask-a", "10.244.7.0/25 is smaller than one node's part of it"),
@@ -88,7 +89,7 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn files_as_people_write_them_are_taken_or_refused_with_what_is_wrong() {
+fn real_world_files_are_accepted_or_rejected_with_reason() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors/field");
     let mut wrong = Vec::new();
     let mut seen = 0;
@@ -113,7 +114,7 @@ fn files_as_people_write_them_are_taken_or_refused_with_what_is_wrong() {
 }
 
 #[test]
-fn what_is_written_is_read_again_as_it_was() {
+fn write_then_read_round_trips() {
     let spec = read(FILE, "cluster.yaml").unwrap();
     let written = write(&spec).unwrap();
     assert!(written.starts_with("apiVersion: muster/v1\nkind: Cluster\nmetadata:\n"), "{written}");
@@ -121,7 +122,7 @@ fn what_is_written_is_read_again_as_it_was() {
 }
 
 #[test]
-fn an_unknown_key_is_named_with_its_place_and_what_was_meant() {
+fn unknown_key_error_has_location_and_suggestion() {
     check_refused(
         &FILE.replace("podSubnet", "podSubnets"),
         "cluster.yaml:5:62: unknown key \"podSubnets\"; did you mean \"podSubnet\"? (known here: version, endpoint, \
@@ -138,7 +139,7 @@ fn an_unknown_key_is_named_with_its_place_and_what_was_meant() {
 }
 
 #[test]
-fn the_mark_stands_below_the_fault() {
+fn caret_points_at_invalid_value() {
     let failure = read(&FILE.replace("name: prod", "name: Prod"), "cluster.yaml").unwrap_err();
     assert_eq!(
         failure.message,
@@ -150,7 +151,7 @@ fn the_mark_stands_below_the_fault() {
 }
 
 #[test]
-fn a_word_outside_its_list_is_refused_with_the_list() {
+fn invalid_enum_value_error_lists_valid_values() {
     check_refused(
         &FILE.replace("admission: bound", "admission: anyone"),
         "cluster.yaml:12:18: \"anyone\" is not possible here; it is one of approve, token, bound",
@@ -160,7 +161,7 @@ fn a_word_outside_its_list_is_refused_with_the_list() {
 }
 
 #[test]
-fn what_is_missing_or_of_another_kind_is_said() {
+fn missing_and_mistyped_fields_are_reported() {
     check_refused(&FILE.replace("version: v1.36.2, ", ""), "cluster.yaml:5:");
     check_refused("", "cluster.yaml");
     check_refused(
@@ -175,7 +176,7 @@ fn what_is_missing_or_of_another_kind_is_said() {
 }
 
 #[test]
-fn values_that_kubernetes_would_refuse_late_are_refused_now() {
+fn values_invalid_for_kubernetes_are_rejected_early() {
     check_refused(&FILE.replace("v1.36.2", "v1.36"), "cluster.yaml:5:26: \"v1.36\" is no Kubernetes version");
     check_refused(&FILE.replace(":6443", ""), "cluster.yaml:5:45: endpoint \"k8s.prod\" has no port");
     check_refused(&FILE.replace("/16", "/33"), "cluster.yaml:5:");
@@ -184,13 +185,13 @@ fn values_that_kubernetes_would_refuse_late_are_refused_now() {
 }
 
 #[test]
-fn names_are_used_once() {
+fn duplicate_node_and_pool_names_are_rejected() {
     check_refused(&FILE.replace("name: n2", "name: n1"), "cluster.yaml:20:19: there is already a node \"n1\"");
     check_refused(&FILE.replace("name: worker", "name: cp"), "cluster.yaml:10:13: there is already a pool \"cp\"");
 }
 
 #[test]
-fn control_planes_are_never_admitted_by_a_pools_token() {
+fn control_plane_pool_rejects_token_admission() {
     check_refused(&FILE.replace("count: 3,", "admission: token,"), "cluster.yaml:9:55: pool \"cp\" has control planes");
     check_refused(
         &FILE.replace("admission: approve", "admission: token"),
@@ -199,7 +200,7 @@ fn control_planes_are_never_admitted_by_a_pools_token() {
 }
 
 #[test]
-fn unsafe_discovery_is_written_out_twice_or_not_at_all() {
+fn unsafe_discovery_requires_both_settings() {
     check_refused(
         &FILE.replace("      unsafeSkipCAVerification: true\n", ""),
         "cluster.yaml:14:18: token-unsafe lets anyone",
@@ -211,7 +212,7 @@ fn unsafe_discovery_is_written_out_twice_or_not_at_all() {
 }
 
 #[test]
-fn all_faults_are_told_at_once() {
+fn all_validation_errors_are_reported_together() {
     let text = FILE.replace("name: prod", "name: Prod").replace("name: n2", "name: n1");
     let failure = read(&text, "cluster.yaml").unwrap_err();
     assert!(
@@ -221,7 +222,7 @@ fn all_faults_are_told_at_once() {
 }
 
 #[test]
-fn the_example_in_the_documents_is_a_cluster_file() {
+fn documentation_example_is_valid() {
     let document = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/clusters.md")).unwrap();
     let example = document.split("```yaml\n").nth(1).unwrap().split("```").next().unwrap();
     let spec = read(example, "clusters.md").unwrap();
@@ -229,7 +230,7 @@ fn the_example_in_the_documents_is_a_cluster_file() {
 }
 
 #[test]
-fn a_manifest_of_kubernetes_is_called_by_its_kind() {
+fn kubernetes_manifest_error_names_its_kind() {
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: { name: web }\nspec: { containers: [] }\n";
     check_refused(pod, "cluster.yaml is a Kubernetes Pod, not a cluster file");
     check_refused(&format!("---\n{pod}---\n{pod}"), "cluster.yaml is a Kubernetes Pod");

@@ -1,4 +1,4 @@
-//! `muster audit`: who did what, and whether a copy of that is whole.
+//! `muster audit`: lists and exports the audit log, and verifies exports.
 
 use std::io::BufReader;
 use std::ops::ControlFlow;
@@ -17,7 +17,7 @@ use crate::context;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// Text that is written at once.
+/// Number of bytes that an export buffers before writing to standard output.
 const BLOCK_BYTES: usize = 64 * 1024;
 
 #[derive(Serialize)]
@@ -56,7 +56,7 @@ async fn read(
 async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let since = args.since.time(console.now());
     let mut items: Vec<AuditRecord> = Vec::new();
-    // The signed line at the end is no record.
+    // The final signature line does not parse as a record and is skipped.
     read(ExportAuditRequest { since: Some(since) }, session, |line| {
         items.extend(serde_json::from_str::<AuditRecord>(&line));
         Ok(())
@@ -83,7 +83,7 @@ async fn export(session: &Session, console: &mut Console) -> Result<(), Failure>
     console.data(&block)
 }
 
-/// Needs the file and the fleet's pin, and no server.
+/// Verifies an exported audit log against the fleet's pin, without contacting a server.
 pub(super) fn verify(
     args: &VerifyAuditArgs,
     globals: &Globals,

@@ -1,4 +1,4 @@
-//! `muster authority`: the fleet's own root and intermediates, and their exchange.
+//! `muster authority`: shows and rotates the fleet's root and intermediate CAs.
 
 use muster_proto::admin::v1::{Authorities, FinishRotationRequest, GetAuthoritiesRequest, RotateAuthoritiesRequest};
 

@@ -1,4 +1,4 @@
-//! `muster cluster`.
+//! `muster cluster`: dispatches the subcommands and holds their shared output helpers.
 
 mod apply;
 mod create;
@@ -78,7 +78,7 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
     get::show(&get::clusters(session, String::new()).await?, false, console)
 }
 
-/// Adds advice on freeing the name if another cluster has it.
+/// Adds a hint on updating or deleting the existing cluster if `failure` is a name conflict.
 fn name_is_taken(failure: Failure, name: &str) -> Failure {
     if failure.code != Some(tonic::Code::AlreadyExists) {
         return failure;
@@ -102,15 +102,15 @@ fn made(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), F
     Ok(())
 }
 
-/// Says what is wrong with a cluster; in JSON and YAML it is in the message.
+/// Prints the cluster's warnings. JSON and YAML output already include them.
 fn warn(cluster: &Cluster, console: &mut Console) {
     if console.for_people() {
         cluster.warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     }
 }
 
-/// What to do with a cluster that has no machines yet. It names only commands that work on this
-/// fleet.
+/// Returns a hint on adding machines to an empty cluster. It suggests only commands that work on
+/// this fleet.
 pub(super) async fn next_machines(cluster: &Cluster, session: &Session) -> String {
     let spec = show::spec(cluster);
     let can_boot = EnrolmentEndpoint::of(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());

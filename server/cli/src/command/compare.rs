@@ -1,5 +1,5 @@
-//! Confirms an approval: the key fingerprint that the fleet shows is compared with the one on the
-//! applicant's console.
+//! Confirms an approval by comparing the key fingerprint on record with the one on the applicant's
+//! console.
 
 use muster_trust::Pin;
 
@@ -7,24 +7,24 @@ use crate::console::Console;
 use crate::exit::{Exit, Failure};
 use crate::show::Fields;
 
-/// What is to be let in.
+/// A node or server that is pending approval.
 pub(super) struct Applicant<'a> {
-    /// node or server.
+    /// Either `node` or `server`.
     pub(super) kind: &'static str,
-    /// The fingerprint that the fleet shows.
+    /// The key fingerprint that the fleet has on record.
     pub(super) fingerprint: &'a str,
-    /// What else is known of it.
+    /// Further details to show in the prompt.
     pub(super) fields: Fields,
-    /// The command that turns it away.
+    /// The command that rejects the applicant.
     pub(super) refuse: String,
 }
 
-/// Compares the fingerprint that was typed, or lets the operator compare it, unless `yes` was said
-/// beforehand.
+/// Compares the `typed` fingerprint with the applicant's. Without one, prompts the user to compare
+/// it, unless `yes` is set.
 ///
 /// # Errors
-/// [`Exit::Invalid`] for what is no fingerprint, [`Exit::Conflict`] for another one, and whatever
-/// the answer is but yes.
+/// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
+/// Also fails if the user does not confirm.
 pub(super) fn compare(
     applicant: &Applicant<'_>,
     typed: Option<&str>,
@@ -42,11 +42,11 @@ pub(super) fn compare(
     console.confirm(&format!("Does the {kind}'s own console show exactly this key fingerprint?"), yes)
 }
 
-/// Fails unless both fingerprints are valid and equal. `whose` names the other side in the message,
-/// and `next` is the advice if they differ.
+/// Checks that both fingerprints are valid and equal. `whose` names the applicant's kind in the
+/// message, and `next` is the hint for a mismatch.
 ///
 /// # Errors
-/// [`Exit::Invalid`] for what is no fingerprint, [`Exit::Conflict`] for another one.
+/// Returns [`Exit::Invalid`] for a malformed fingerprint and [`Exit::Conflict`] for a mismatch.
 fn fingerprints(typed: &str, there: &str, whose: &str, next: impl Into<String>) -> Result<(), Failure> {
     let invalid = |which: &str, error| Failure::new(Exit::Invalid, format!("{which} fingerprint: {error}"));
     let typed: Pin = typed.trim().parse().map_err(|error| invalid("the given", error))?;
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_typed_fingerprint_must_be_whole_and_equal() {
+    fn typed_fingerprint_must_be_complete_and_equal() {
         let there = format!("sha256:{}", "ab".repeat(32));
         let compare = |typed: &str| fingerprints(typed, &there, "node", "deny it");
         assert_eq!(compare(&format!(" sha256:{}\n", "AB".repeat(32))), Ok(()));

@@ -1,8 +1,8 @@
-//! `muster completion`: a script for a shell, and the names of machines and clusters for it.
+//! `muster completion`: shell completion scripts, and dynamic completion of node and cluster names.
 //!
-//! The script knows commands and options. For names it runs `muster completion SHELL --names LINE`
-//! with the line up to the cursor. That prints what it finds within [`NAMES_WITHIN`], and never an
-//! error.
+//! The script completes commands and options statically. For names it runs `muster completion SHELL
+//! --names LINE`, where `LINE` is the command line up to the cursor. That command prints the names
+//! it finds within [`NAMES_WITHIN`] and never prints an error.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,12 +20,12 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// How long a shell waits for names.
+/// Timeout for fetching names.
 const NAMES_WITHIN: Duration = Duration::from_secs(1);
-/// Stands for the word at the cursor. Every argument that takes a name accepts it.
+/// Placeholder for the word at the cursor. Every argument that takes a name accepts this value.
 const CURSOR: &str = "node/\u{1}";
 
-/// Where the generated scripts of bash and zsh begin their function.
+/// The first line of the completion function in the generated bash and zsh scripts.
 const FUNCTION: &str = "_muster() {\n";
 const BASH: &str = r#"    COMPREPLY=($(muster completion bash --names "${COMP_LINE:0:COMP_POINT}" 2>/dev/null </dev/null))
     [ "${#COMPREPLY[@]}" = 0 ] || return 0
@@ -38,12 +38,12 @@ const FISH: &str = "complete -c muster -a '(muster completion fish --names (comm
 pub(super) fn run(args: &CompletionArgs, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
     let Some(line) = &args.names else { return console.data(&script(args.shell)).map(|()| Exit::Done) };
     let Some(wanted) = Wanted::at_end_of(line) else { return Ok(Exit::Done) };
-    // In a thread, because reading a file or resolving a host name can block.
+    // Use a thread, because reading a file or resolving a hostname can block.
     let (environment, (found, names)) = (environment.clone(), std::sync::mpsc::channel());
     std::thread::spawn(move || {
         crate::block_on_client(None, async {
             let context = context::choose(&wanted.globals, &environment)?;
-            // Nobody listens any more if this took too long.
+            // The receiver is gone if the timeout has elapsed.
             let _ = found.send(wanted.names(&Session::of_context(&context, Some(NAMES_WITHIN))?).await?);
             Ok(Exit::Done)
         })
@@ -65,21 +65,22 @@ fn script(shell: Shell) -> String {
     }
 }
 
-/// The names that may stand at the cursor.
+/// The kinds of names that can complete the word at the cursor.
 #[derive(Debug)]
 pub(super) struct Wanted {
-    /// What stands before each node's name; `None` if no nodes are wanted.
+    /// The prefix for node names, or `None` if node names do not apply.
     nodes: Option<&'static str>,
-    /// The same for clusters.
+    /// The prefix for cluster names, or `None` if cluster names do not apply.
     clusters: Option<&'static str>,
-    /// What was typed of the word.
+    /// The part of the word typed so far.
     typed: String,
-    /// The options of the line, which choose the fleet and the cluster.
+    /// The options on the line that select the fleet and the cluster.
     globals: Globals,
 }
 
 impl Wanted {
-    /// Asks the parser which argument the last word of `line` would be.
+    /// Determines which argument the last word of `line` belongs to. Returns `None` if that
+    /// argument takes no node or cluster name.
     pub(super) fn at_end_of(line: &str) -> Option<Self> {
         let (before, typed) = line.rsplit_once(' ').filter(|(_, typed)| !typed.starts_with('-'))?;
         let words = before.split_whitespace().chain([CURSOR]);
@@ -105,7 +106,7 @@ impl Wanted {
         Some(Self { nodes, clusters, typed: typed.to_owned(), globals: globals_of(before)? })
     }
 
-    /// The names that begin with what was typed. A machine that has no name yet is given by its id.
+    /// Returns the names that start with the typed prefix. Unnamed machines are listed by ID.
     pub(super) async fn names(&self, session: &Session) -> Result<BTreeSet<String>, Failure> {
         let mut names = BTreeSet::new();
         if let Some(kind) = self.clusters {
@@ -119,7 +120,8 @@ impl Wanted {
             let name = |node: muster_proto::admin::v1::Node| if node.name.is_empty() { node.id } else { node.name };
             names.extend(nodes.into_iter().map(|node| format!("{kind}{}", name(node))));
         }
-        // A shell puts these into its command line, so none may hold a character that it acts on.
+        // The shell inserts these names into its command line, so they must not contain shell
+        // metacharacters.
         let is_harmless =
             |name: &str| name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-./".contains(letter));
         names.retain(|name| name.starts_with(&self.typed) && is_harmless(name));
@@ -131,7 +133,7 @@ fn last_value<'a>(matches: &'a ArgMatches, id: &str) -> Option<&'a str> {
     matches.try_get_raw(id).ok()??.next_back()?.to_str()
 }
 
-/// The options of an unfinished line that choose the fleet and the cluster.
+/// Extracts the options that select the fleet and the cluster from a partial command line.
 fn globals_of(line: &str) -> Option<Globals> {
     let mut chosen = vec!["muster"];
     let mut words = line.split_whitespace();
@@ -152,14 +154,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_script_of_each_shell_asks_for_names() {
+    fn every_shell_script_requests_dynamic_names() {
         for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
             assert!(script(shell).contains(&format!("muster completion {shell} --names ")), "{shell}");
         }
     }
 
     #[test]
-    fn names_come_from_the_fleet_that_the_line_chooses() {
+    fn completion_uses_context_and_cluster_from_command_line() {
         let wanted = Wanted::at_end_of("muster --context=lab node lock --cluster prod n").unwrap();
         assert_eq!((wanted.globals.context.as_deref(), wanted.globals.cluster.as_deref()), (Some("lab"), Some("prod")));
     }

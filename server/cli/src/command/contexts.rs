@@ -1,4 +1,4 @@
-//! `muster context`: the fleets that this machine commands.
+//! `muster context`: imports, lists and switches client contexts.
 
 use std::path::Path;
 
@@ -19,13 +19,13 @@ struct ContextList {
 struct ContextItem {
     name: String,
     current: bool,
-    /// Empty, like the operator, if the certificate can't be read.
+    /// The fleet ID. This field and `operator` are empty if the certificate cannot be read.
     fleet: String,
     operator: String,
     servers: Vec<String>,
 }
 
-/// Each command shows the contexts of the file `path` as they are afterwards.
+/// Runs a context command on the configuration file at `path`, then prints the resulting contexts.
 pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         ContextCommand::Add { name, folder, replace } => {

@@ -1,5 +1,5 @@
-//! `muster dashboard --link`: signs the operator in on another device, to pages that a server
-//! serves.
+//! `muster dashboard --link`: creates a link that signs the user in to a server's web dashboard on
+//! another device.
 
 use muster_proto::admin::v1::CreateDashboardLinkRequest;
 use qrcode::{EcLevel, QrCode, render::unicode::Dense1x2};
@@ -22,8 +22,8 @@ pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit
     Ok(Exit::Done)
 }
 
-/// A QR code for a terminal, dark on light whatever the terminal's own colours are; nothing if the
-/// text is too long for one.
+/// Renders `text` as a terminal QR code, always dark on light. Returns an empty string if the text
+/// is too long.
 fn code(text: &str) -> String {
     const DARK_ON_LIGHT: &str = "\x1b[30;107m";
     const PLAIN: &str = "\x1b[0m";

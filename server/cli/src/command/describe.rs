@@ -1,4 +1,4 @@
-//! `muster describe`: fields, conditions, the last events, the next action.
+//! `muster describe`: shows a resource's fields, conditions, recent events and suggested next step.
 
 use muster_proto::admin::v1::{Cluster, ListEventsRequest, ListNodesRequest, Node, Server};
 
@@ -8,9 +8,9 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, Fields};
 
-/// Words that are a kind, and never a name, when they stand alone.
+/// Words that are always treated as a kind, never as a name, when given alone.
 const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "servers"];
-/// The most candidates that are listed. A thousand machines may claim one host name.
+/// Maximum number of ambiguous matches to list. Thousands of machines can report the same hostname.
 const CANDIDATES_MAX: usize = 20;
 
 pub(super) async fn run(
@@ -40,7 +40,7 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// Describes the one cluster or machine that `text` fits.
+/// Describes the cluster or machine that uniquely matches `text`.
 async fn describe_any(
     text: &str,
     session: &Session,
@@ -75,8 +75,8 @@ fn several(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Failure {
         .with_next("muster describe, with one of these")
 }
 
-/// The server id, if the arguments name a server. Servers are not a [`Subject`], because `wait`
-/// does not support them.
+/// Returns the server ID if the arguments name a server. Servers are not a [`Subject`], because
+/// `wait` does not support them.
 fn server_named(args: &DescribeArgs) -> Option<&str> {
     let (kind, id) = match (&args.id, args.kind.split_once('/')) {
         (Some(id), None) => (args.kind.as_str(), id.as_str()),
@@ -102,14 +102,14 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
     parsed.map_err(|message| Failure::new(Exit::Usage, message))
 }
 
-/// A node in full; also what `muster node describe` prints.
+/// Prints the details of a node. Also used by `muster node describe`.
 pub(super) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
     let screen = screen(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
     console.answer("Node", node, &show::node_name(node), &screen)
 }
 
-/// A cluster in full; also what `muster cluster describe` prints.
+/// Prints the details of a cluster. Also used by `muster cluster describe`.
 pub(super) async fn describe_cluster(
     cluster: &Cluster,
     session: &Session,
@@ -122,7 +122,8 @@ pub(super) async fn describe_cluster(
     console.answer("Cluster", cluster, &format!("cluster/{name}"), &screen)
 }
 
-/// The screen for people: fields, the last events, the next action. Empty for other output formats.
+/// Renders the fields, recent events and next step. Returns an empty string for machine-readable
+/// formats.
 async fn screen(
     mut fields: Fields,
     request: ListEventsRequest,

@@ -1,5 +1,5 @@
-//! The line that is pasted on a machine: which server, which pin, and a token that is in no
-//! argument list.
+//! Builds the enrolment command to run on a machine. It contains the server URLs, the CA pin and a
+//! token, which is passed on standard input.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::console::{Console, Document, plain, stamp};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 
-/// Where machines enrol, and the pin by which they know the fleet.
+/// The enrolment URLs, and the CA pin that machines use to authenticate the fleet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EnrolmentEndpoint {
     urls: Vec<String>,
@@ -22,7 +22,8 @@ pub(crate) struct EnrolmentEndpoint {
     boot: BootFiles,
 }
 
-/// Where machines download the agent. If there is no release, their image must contain it.
+/// Download locations for the agent. If there is no release, the machine's image must include the
+/// agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct BootFiles {
     /// `http://HOST:PORT` of each server.
@@ -34,10 +35,11 @@ pub(super) struct BootFiles {
 }
 
 impl EnrolmentEndpoint {
-    /// The addresses as a voter tells them, the pin as the context has it.
+    /// Fetches the enrolment URLs and boot files from a server. The pin comes from the context.
     ///
     /// # Errors
-    /// If the server tells none, or something that must not be pasted into a shell.
+    /// Fails if the server returns no enrolment URL, or a value that is unsafe to paste into a
+    /// shell.
     pub(crate) async fn of(session: &Session) -> Result<Self, Failure> {
         let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
         let release = status.boot.unwrap_or_default();
@@ -59,35 +61,35 @@ impl EnrolmentEndpoint {
         Ok(Self { urls, pin, boot: BootFiles::default() })
     }
 
-    /// `host:port` of each server, for the kernel command line.
+    /// Returns the `host:port` of each server, for the kernel command line.
     pub(super) fn authorities(&self) -> Vec<&str> {
         self.urls.iter().map(|url| url.trim_start_matches("https://").trim_end_matches('/')).collect()
     }
 
-    /// Where machines find the agent.
+    /// Returns the agent's download locations.
     pub(super) fn boot(&self) -> &BootFiles {
         &self.boot
     }
 
-    /// The arguments of `muster-agent run`, unquoted.
+    /// Returns the unquoted arguments of `muster-agent run`.
     pub(super) fn arguments(&self) -> Vec<String> {
         let servers = self.urls.iter().flat_map(|url| ["--server".to_owned(), url.clone()]);
         servers.chain(["--ca-hash".to_owned(), self.pin.to_string()]).collect()
     }
 
-    /// The pin of the fleet root.
+    /// Returns the pin of the fleet's root CA.
     pub(super) fn pin(&self) -> Pin {
         self.pin
     }
 
-    /// The line for one machine. `echo` is a shell built-in, so the token appears in no process's
-    /// arguments.
+    /// Returns the enrolment command for one machine. `echo` is a shell built-in, so the token
+    /// appears in no process's arguments.
     pub(crate) fn line(&self, token: &MusterToken) -> Zeroizing<String> {
         let arguments: Vec<String> = self.arguments().iter().map(|argument| quoted(argument)).collect();
         Zeroizing::new(format!("echo {} | muster-agent run {} --token-file -", token.expose(), arguments.join(" ")))
     }
 
-    /// The line for a machine that is to become a server.
+    /// Returns the command that joins a host to the fleet as a server.
     pub(super) fn server_line(&self, token: &MusterToken) -> Zeroizing<String> {
         let urls: Vec<String> = self.urls.iter().map(|url| quoted(url)).collect();
         let (token, urls, pin) = (token.expose(), urls.join(" "), self.pin);
@@ -96,7 +98,8 @@ impl EnrolmentEndpoint {
 }
 
 impl BootFiles {
-    /// Checks that all values are plain text, because they go into files that other programs read.
+    /// Checks that all values contain only safe characters, because they are embedded in scripts
+    /// and configuration files.
     fn checked(self) -> Result<Self, Failure> {
         let is_plain =
             |text: &String| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-:/[]".contains(&byte));
@@ -115,11 +118,11 @@ impl BootFiles {
     }
 }
 
-/// Prints a token that was made on this machine, and the line to paste. Its text is in no protobuf
-/// message, because it is never sent.
+/// Prints a locally generated token and its enrolment command. No protobuf message contains the
+/// token, because it is never sent.
 ///
 /// # Errors
-/// If standard output cannot be written.
+/// Fails if standard output cannot be written.
 pub(super) fn print_token(
     kind: &'static str,
     token: &MusterToken,
@@ -131,13 +134,13 @@ pub(super) fn print_token(
     struct Made<'a> {
         token: &'a str,
         command: &'a str,
-        /// What the servers have of it.
+        /// The token record that the servers store.
         stored: &'a Token,
     }
     if !console.for_people() {
         return console.document(&Document::new(kind, &Made { token: token.expose(), command, stored }));
     }
-    // For a token bound to one node, only the line is printed.
+    // For a token bound to one node, print only the command.
     if console.is_quiet() || stored.node_name.is_empty() {
         console.data(token.expose())?;
     }
@@ -148,10 +151,10 @@ pub(super) fn print_token(
     Ok(())
 }
 
-/// Refuses a format that would lose a token which is shown only once.
+/// Rejects `-o name`, which would discard a token that is shown only once.
 ///
 /// # Errors
-/// [`Exit::Usage`].
+/// Returns [`Exit::Usage`] for that format.
 pub(super) fn refuse_name_alone(console: &Console) -> Result<(), Failure> {
     match console.format {
         Format::Name => Err(Failure::new(Exit::Usage, "-o name would lose the token, which is shown only once")),
@@ -159,7 +162,8 @@ pub(super) fn refuse_name_alone(console: &Console) -> Result<(), Failure> {
     }
 }
 
-/// A URL of host and port without anything that a shell or a kernel command line would take apart.
+/// Checks that `url` is an HTTPS URL with only a host and port, and is safe in a shell or kernel
+/// command line.
 fn is_plain_url(url: &str) -> bool {
     let rest = url.strip_prefix("https://").map(|rest| rest.strip_suffix('/').unwrap_or(rest));
     rest.is_some_and(|rest| {
@@ -167,7 +171,7 @@ fn is_plain_url(url: &str) -> bool {
     })
 }
 
-/// Quotes what some shell would take for a pattern: the brackets of an IPv6 address.
+/// Quotes an argument that contains IPv6 brackets, which some shells treat as a glob pattern.
 fn quoted(argument: &str) -> String {
     if argument.contains(['[', ']']) { format!("'{argument}'") } else { argument.to_owned() }
 }
@@ -178,12 +182,12 @@ pub(super) mod testing {
 
     pub(in crate::command) const PIN: &str = "sha256:e1aa6649e300beb13400cdf1e600a2496462a09b52b6fe03417cdcf838b32d68";
 
-    /// An endpoint at these servers.
+    /// Creates an endpoint with the given server URLs.
     pub(in crate::command) fn mk_endpoint(urls: &[&str]) -> EnrolmentEndpoint {
         EnrolmentEndpoint::new(urls.iter().map(|url| (*url).to_owned()).collect(), PIN).unwrap()
     }
 
-    /// Two servers that hand out the agents of a release.
+    /// Creates an endpoint with 2 servers that serve the agent binaries of a release.
     pub(in crate::command) fn mk_endpoint_with_agents() -> EnrolmentEndpoint {
         let names = ["muster-agent-aarch64", "muster-agent-x86_64", "muster-agent.service", "x86_64.cpio.gz"];
         let boot = BootFiles {
@@ -209,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn the_line_feeds_the_token_through_standard_input() {
+    fn enrolment_command_passes_token_on_stdin() {
         let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
         assert_eq!(
             *endpoint.line(&mk_token()),
@@ -221,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn the_agent_understands_what_is_pasted() {
+    fn agent_parses_enrolment_command() {
         use clap::Parser as _;
         let line = mk_endpoint(&["https://192.0.2.1:9443", "https://192.0.2.2:9443"]).line(&mk_token());
         let (_, command) = line.split_once(" | ").unwrap();
@@ -229,14 +233,14 @@ mod tests {
     }
 
     #[test]
-    fn every_server_is_named_and_brackets_are_quoted() {
+    fn enrolment_command_lists_all_servers_and_quotes_ipv6() {
         let endpoint = mk_endpoint(&["https://a:9443", "https://[2001:db8::1]:9443"]);
         assert!(endpoint.line(&mk_token()).contains("--server https://a:9443 --server 'https://[2001:db8::1]:9443' "));
         assert_eq!(endpoint.authorities(), ["a:9443", "[2001:db8::1]:9443"]);
     }
 
     #[test]
-    fn what_a_shell_would_run_is_never_printed() {
+    fn unsafe_or_invalid_endpoint_values_are_rejected() {
         for url in
             ["https://a;reboot", "https://$(reboot)", "http://a:1", "https://a:1 --token x", "https://a'b", "https://"]
         {

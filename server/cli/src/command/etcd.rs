@@ -1,4 +1,4 @@
-//! `muster etcd`: the members of a cluster's etcd.
+//! `muster etcd`: lists and removes members of a cluster's etcd.
 
 use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
 
@@ -73,7 +73,7 @@ fn name(member: &EtcdMember) -> String {
     format!("etcd/{}", plain(&member.id))
 }
 
-/// What the leader sees of its etcd.
+/// Returns the cluster's etcd state as last observed by the leader.
 fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
     cluster.etcd.as_ref().ok_or_else(|| {
         let name = plain(&show::cluster_name(cluster));
@@ -83,7 +83,7 @@ fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
     })
 }
 
-/// Finds the member. An exact id wins over prefix matches.
+/// Finds a member by ID or unique prefix. An exact match takes precedence.
 fn one<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure> {
     let text = text.strip_prefix("etcd/").unwrap_or(text).to_ascii_lowercase();
     if let Some(exact) = etcd.members.iter().find(|member| member.id == text) {

@@ -1,4 +1,4 @@
-//! `muster events`, and `muster logs`: what kubeadm said, line by line.
+//! `muster events` and `muster logs`: print fleet events and a node's kubeadm output.
 
 use std::{cell::Cell, ops::ControlFlow};
 
@@ -36,7 +36,7 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// Prints events as they arrive. After a broken connection it resumes after the last one.
+/// Prints events as they arrive. After a disconnect, resumes from the last event received.
 pub(super) async fn watch(
     request: ListEventsRequest,
     session: &Session,
@@ -67,7 +67,7 @@ pub(super) async fn logs(
     let node = session.node(&args.node, cluster).await?;
     let request = FollowLogsRequest { node: node.id.clone(), no_follow: !args.follow };
     let lines = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
-    // A stream that broke is not opened again: it would begin with lines that were printed already.
+    // Do not reopen a broken stream, because it would repeat lines that were already printed.
     let mut is_empty = true;
     let mut each = |line: LogLine| {
         is_empty = false;

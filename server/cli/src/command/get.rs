@@ -1,4 +1,4 @@
-//! `muster get`: lists, and what changes in them.
+//! `muster get`: lists and watches resources.
 
 mod listing;
 
@@ -45,7 +45,7 @@ pub(super) async fn run(
             let fetch = async || {
                 let listed = session.call(async |mut client| client.list_nodes(request.clone()).await).await?;
                 let mut nodes = listed.items;
-                // Nodes without a name wait for approval. They go last, next to their commands
+                // Unnamed nodes are pending approval. Sort them last, next to the approval commands
                 // below the table.
                 nodes.sort_by_cached_key(|node| (node.name.is_empty(), node.cluster.clone(), label(node).to_owned()));
                 Ok(nodes)
@@ -82,10 +82,10 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// The options, whom to ask, and `--cluster`.
+/// The arguments, the session and the value of `--cluster`.
 type Question<'a> = (&'a GetArgs, &'a Session, Option<&'a str>);
 
-/// Shows what `fetch` finds: once, or with `--watch` whatever of it changes.
+/// Prints the resources that `fetch` returns and, with `--watch`, their subsequent changes.
 async fn list<T: listing::Item>(
     asked @ (args, ..): Question<'_>,
     console: &mut Console,
@@ -114,7 +114,7 @@ fn has_labels(args: &GetArgs, item: &impl listing::Item) -> bool {
     args.selector.as_ref().is_none_or(|query| query.matches(&item.labels()))
 }
 
-/// Prints all things of a kind, or those of these names, then each that changes or goes.
+/// Prints all resources of a kind, or only those in `names`, then reports each change and removal.
 async fn watch<T: listing::Item>(
     (args, session, cluster): Question<'_>,
     names: Option<Vec<String>>,
@@ -124,7 +124,7 @@ async fn watch<T: listing::Item>(
     let nodes = ListNodesRequest { node, ..nodes_of(args, cluster)? };
     let request = WatchRequest { cluster: nodes.cluster.clone(), nodes: Some(nodes), ..WatchRequest::default() };
     let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), Feed::default(), Vec::new());
-    // The rows that stand for each thing, as labels by name: a cluster has one for each pool.
+    // Maps each watched resource to its rows, as name to label. A cluster has one row per pool.
     let mut rows: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
     let mut gone = BTreeMap::new();
     let mut update = watch.next(session, Patience::Short).await?;
@@ -154,13 +154,13 @@ async fn watch<T: listing::Item>(
     }
 }
 
-/// All clusters, or the named one.
+/// Fetches the named cluster, or all clusters if `cluster` is empty.
 pub(super) async fn clusters(session: &Session, cluster: String) -> Result<Vec<Cluster>, Failure> {
     let request = ListClustersRequest { cluster };
     Ok(session.call(async |mut client| client.list_clusters(request.clone()).await).await?.items)
 }
 
-/// The nodes that the options pick.
+/// Builds the request that lists the nodes selected by the options.
 fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, Failure> {
     let text = |option: &Option<String>| option.clone().unwrap_or_default();
     Ok(ListNodesRequest {

@@ -1,4 +1,4 @@
-//! `muster help`, which also knows the topics `options` and `exit-codes`.
+//! `muster help`, including the topics `options` and `exit-codes`, and `muster manual`.
 
 use clap::Command;
 use strum::VariantArray as _;
@@ -25,7 +25,7 @@ pub(super) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failur
     Ok(Exit::Done)
 }
 
-/// `muster manual`: pages in the form of man(1).
+/// Writes the man pages of `muster` and `muster-agent` (`muster manual`).
 pub(crate) fn manual(args: &ManualArgs, agent: Command) -> Result<Exit, Failure> {
     let write = |command: Command| clap_mangen::generate_to(command, &args.folder);
     std::fs::create_dir_all(&args.folder)
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn exit_codes_are_the_documented_ones() {
+    fn help_lists_documented_exit_codes() {
         assert_eq!(
             help(&["exit-codes"]).unwrap(),
             "CODE   MEANING\n\
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn each_command_of_both_programs_has_a_manual_page() {
+    fn manual_writes_pages_for_both_binaries() {
         let folder = tempfile::tempdir().unwrap();
         let args = ManualArgs { folder: folder.path().join("man1") };
         manual(&args, <muster_agent::cli::Cli as clap::CommandFactory>::command()).unwrap();
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn help_finds_nouns_and_their_verbs() {
+    fn help_resolves_commands_subcommands_and_topics() {
         assert!(help(&[]).unwrap().contains("join-command"));
         assert!(help(&["node", "approve"]).unwrap().contains("--fingerprint"));
         assert!(help(&["options"]).unwrap().contains("--context"));

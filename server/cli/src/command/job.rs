@@ -1,4 +1,4 @@
-//! `muster job`: the same three commands for every kind of job.
+//! `muster job`: submits, lists and cancels jobs of any kind.
 
 use muster_proto::admin::v1::{CancelJobRequest, ListJobsRequest, OrderJobRequest};
 

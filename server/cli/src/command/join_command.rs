@@ -1,4 +1,4 @@
-//! `muster join-command`: for machines without an agent.
+//! `muster join-command`: prints a `kubeadm join` command for a machine without an agent.
 
 use std::time::Duration;
 
@@ -60,7 +60,7 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// A note on who approves the machine's certificate request, if one is useful.
+/// Returns a note on who approves the machine's certificate request, if one is useful.
 fn approval(word: &str, name: Option<&str>) -> Option<String> {
     match (word, name) {
         ("person", _) => Some(

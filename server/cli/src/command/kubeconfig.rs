@@ -1,5 +1,5 @@
-//! `muster kubeconfig`: writes a kubeconfig whose `exec` entry runs this program again for each
-//! certificate (`credential`), and adds it to the user's own (`file`).
+//! `muster kubeconfig`: builds a kubeconfig whose `exec` plugin runs this binary to obtain
+//! certificates (`credential`), and merges it into the user's kubeconfig (`file`).
 
 mod credential;
 mod file;
@@ -22,7 +22,7 @@ use crate::exit::{Exit, Failure};
 use crate::show;
 use credential::Source;
 
-/// How long the look at the API server's address may take.
+/// Timeout for the API server reachability check.
 const REACHED_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Serialize)]
@@ -54,7 +54,7 @@ pub(super) async fn run(
     let name = plain(&format!("muster-{fleet}-{}", spec.name));
     let user = exec_entry(args, globals, (&context::file(globals, environment)?, &fleet), &cluster)?;
     let own = kubeconfig(&name, &cluster, (&endpoint, &address), &user);
-    // A first certificate now shows at once whether this can work.
+    // Request a certificate now, so that problems surface immediately.
     let source = Source { context, session, cluster: &cluster.id, ttl: args.ttl };
     let issued = source.renew(if args.restore_bindings { Bindings::Restore } else { Bindings::Once }).await?;
     let (user, cluster_role) = (plain(&issued.user), plain(&issued.cluster_role));
@@ -75,7 +75,7 @@ pub(super) async fn run(
     let words = format!("{}: the current context is {name}; you are {user} ({cluster_role})", file.display());
     let written = Written { file: &file, context: &name, user: &user, cluster_role: &cluster_role };
     console.answer("Kubeconfig", &written, &name, &words)?;
-    // `view` does not include Nodes.
+    // The `view` ClusterRole does not cover Nodes.
     let may_see_nodes = cluster_role == operator_rbac::ADMINISTRATORS.cluster_role;
     let sudo = if environment.is_sudo { "sudo " } else { "" };
     console.next(&format!("{sudo}kubectl get {}", if may_see_nodes { "nodes" } else { "pods -A" }));
@@ -86,8 +86,8 @@ fn parse_address(text: &str) -> Result<Endpoint, Failure> {
     text.parse::<Endpoint>().map_err(|error| Failure::new(Exit::Invalid, plain(&error.to_string())))
 }
 
-/// The `user` of the kubeconfig. It names program, file, context and cluster in full, so that it
-/// means the same in every folder and after `muster context use`.
+/// Builds the kubeconfig's `user` entry. It uses absolute paths and an explicit context and
+/// cluster, so that it works from any directory and after `muster context use`.
 fn exec_entry(
     args: &KubeconfigArgs,
     globals: &Globals,
@@ -111,12 +111,14 @@ fn exec_entry(
     } }))
 }
 
-/// A kubeconfig with one cluster, user and context, all called `name`. It holds no secret.
+/// Builds a kubeconfig with one cluster, user and context, all named `name`. It contains no
+/// secrets.
 fn kubeconfig(name: &str, cluster: &Cluster, (endpoint, address): (&Endpoint, &Endpoint), user: &Value) -> Value {
     let authority = STANDARD.encode(&cluster.ca_certificate_pem);
     let mut server = json!({ "server": format!("https://{address}"), "certificate-authority-data": authority });
     if address.host() != endpoint.host() {
-        // Every API server's certificate names the endpoint, whatever way leads to it.
+        // Every API server certificate includes the endpoint's name, whichever address is used to
+        // reach it.
         server["tls-server-name"] = endpoint.host().into();
     }
     json!({

@@ -1,4 +1,4 @@
-//! `muster node`: what an operator decides about machines.
+//! `muster node`: approves, denies, retries, removes, locks and adopts nodes.
 
 mod approve;
 mod approve_known;
@@ -21,7 +21,7 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// The actions that take a node and a reason. As text they are the subcommands.
+/// An action that takes a node and a reason. Its string form is the subcommand name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
 pub(crate) enum NodeAction {
@@ -33,7 +33,7 @@ pub(crate) enum NodeAction {
 }
 
 impl NodeAction {
-    /// The verb of the confirmation question, for actions that cannot be undone.
+    /// Returns the verb for the confirmation prompt, or `None` if the action is reversible.
     fn question(self) -> Option<&'static str> {
         match self {
             NodeAction::Deny => Some("Deny"),
@@ -42,7 +42,7 @@ impl NodeAction {
         }
     }
 
-    /// Whether it makes sense for a node that was picked by its labels.
+    /// Checks whether the action applies to a node that a label selector matched.
     fn is_for(self, node: &Node) -> bool {
         match self {
             NodeAction::Deny => node.phase() == Phase::PendingApproval && node.name.is_empty(),
@@ -53,7 +53,7 @@ impl NodeAction {
         }
     }
 
-    /// The action in the past tense.
+    /// Returns the action's name in the past tense.
     pub(crate) fn done(self) -> &'static str {
         match self {
             NodeAction::Deny => "denied",
@@ -64,10 +64,10 @@ impl NodeAction {
         }
     }
 
-    /// Has the fleet do it; gives the node as it is after that.
+    /// Sends the request for this action and returns the updated node.
     ///
     /// # Errors
-    /// Why the fleet refused it, or that no server answers.
+    /// Fails if the server rejects the request or no server is reachable.
     pub(crate) async fn call(self, session: &Session, request: &NodeRequest) -> Result<Node, Failure> {
         let call = async |mut client: Client| match self {
             NodeAction::Deny => client.deny_node(request.clone()).await,
@@ -79,7 +79,7 @@ impl NodeAction {
         session.call(call).await
     }
 
-    /// What to do next if the server does not say.
+    /// Returns the next-step hint to use if the server provides none.
     fn next(self, node: &Node) -> String {
         let id = &node.id;
         match self {
@@ -94,8 +94,8 @@ impl NodeAction {
     }
 }
 
-/// The advice after a removal. It repeats the node's cluster, pool and name, which the fleet
-/// forgets and which are needed to undo a mistake.
+/// Returns the hint printed after a removal. It includes the node's cluster, pool and name, which
+/// the fleet discards but which are needed to undo a mistake.
 fn after_removal(node: &Node) -> String {
     let asks = "muster get nodes, where its machine asks to be let in again";
     if node.name.is_empty() {
@@ -187,7 +187,7 @@ async fn decide(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let nodes = picked(action, args, session, cluster).await?;
-    // Labels are claims, so the operator must see whom they pick.
+    // Labels are self-reported, so the user must confirm which nodes they select.
     if let Some(question) = action.question().or(args.selector.as_ref().map(|_| action.into())) {
         let all = nodes.iter().map(|node| {
             let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
@@ -202,7 +202,7 @@ async fn decide(
         match action.call(session, &request).await {
             Ok(after) => {
                 changed(&after, action.done(), console)?;
-                // The advice after a removal is needed for each node.
+                // The hint after a removal differs for each node.
                 if nodes.len() == 1 || action == NodeAction::Remove {
                     console.next(&plain(&if after.next.is_empty() { action.next(node) } else { after.next }));
                 }
@@ -224,7 +224,7 @@ async fn decide(
     Ok(Exit::Done)
 }
 
-/// The nodes that the arguments mean, each once. All are found before any is changed.
+/// Resolves the arguments to distinct nodes. All nodes are resolved before any is changed.
 async fn picked(
     action: NodeAction,
     args: &NodeArgs,
@@ -254,13 +254,13 @@ fn has_labels(node: &Node, query: Option<&LabelQuery>) -> bool {
     query.is_none_or(|query| node.facts.as_ref().is_some_and(|facts| query.matches(&facts.labels)))
 }
 
-/// Says that a machine was let in, and under which name.
+/// Prints that a machine was approved, with its node name.
 fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
     let name = if node.name.is_empty() { String::new() } else { format!(" as {}", plain(&node.name)) };
     changed(node, &format!("approved{name}"), console)
 }
 
-/// Says what became of a node.
+/// Prints the outcome of an action on a node.
 fn changed(node: &Node, action: &str, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&show::node_name(node));
     console.answer("Node", node, &name, &format!("{name} {action}"))

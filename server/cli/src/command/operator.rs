@@ -1,4 +1,4 @@
-//! `muster operator`: who commands the fleet, by name and key.
+//! `muster operator`: lists, adds and revokes users, and renews the caller's certificate.
 
 use std::fs;
 
@@ -21,7 +21,7 @@ use crate::console::{Console, Document, Table, plain, span, stamp};
 use crate::context::{Context, write_first_context};
 use crate::exit::{Exit, Failure};
 
-/// The context's name in the folder that a new operator is given.
+/// The context name in a new user's credentials directory.
 const CONTEXT: &str = "fleet";
 
 #[derive(Serialize)]
@@ -79,7 +79,8 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
     console.table(&table)
 }
 
-/// The key is made here and goes with the folder to its owner; the servers never see it.
+/// Adds a user and writes their credentials directory. The key is generated locally and never sent
+/// to the servers.
 async fn add(
     args: &AddOperatorArgs,
     context: &Context,
@@ -105,7 +106,7 @@ async fn add(
         csr_der: renewal::request_for(&pair).map_err(|error| failed(&error))?,
     };
     let (certificate, key) = (format!("{}.crt", args.name), format!("{}.key", args.name));
-    // Write the key before the operator is added, so that no operator exists whose key is lost.
+    // Write the key first, so that a user is never created with a lost key.
     files::make_directory(folder, 0o700).map_err(|error| failed(&error))?;
     let key_pem = Zeroizing::new(pair.serialize_pem());
     files::replace(&folder.join(&key), 0o600, key_pem.as_bytes()).map_err(|error| failed(&error))?;
@@ -154,7 +155,7 @@ async fn revoke(args: &RevokeOperatorArgs, session: &Session, console: &mut Cons
     show_grants(&name, &revoked.grants, console)
 }
 
-/// Says how long kubectl still works for those who were revoked.
+/// Prints how long the revoked users' kubectl certificates remain valid.
 fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<(), Failure> {
     for LiveCertificate { operator, cluster, not_after } in live {
         let left = not_after.as_ref().map_or(0, |end| end.seconds.saturating_sub(console.now().as_second()));

@@ -1,4 +1,4 @@
-//! `muster permit free`: for a holder of which no evidence will come.
+//! `muster permit free`: force-releases a permit held by a permanently unreachable node.
 
 use muster_proto::admin::v1::FreePermitRequest;
 

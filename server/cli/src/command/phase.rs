@@ -1,11 +1,11 @@
-//! Phases as people type them.
+//! Parses node phases from user input.
 
 use muster_kubeadm::suggestion::suggestion;
 use muster_proto::enrolment::v1::Phase;
 
 use crate::exit::{Exit, Failure};
 
-/// The phase that a word means, in any case of its letters.
+/// Parses a phase name, ignoring case.
 pub(super) fn parse(text: &str) -> Result<Phase, Failure> {
     let all = || (1..).map_while(|number| Phase::try_from(number).ok());
     all().find(|phase| phase.as_str_name().eq_ignore_ascii_case(text)).ok_or_else(|| {
@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn phases_are_read_in_any_case_and_an_unknown_one_is_told_the_words() {
+    fn phase_parsing_ignores_case_and_lists_valid_values() {
         assert_eq!(parse("waitingforinit"), Ok(Phase::WaitingForInit));
         let said = parse("Joined").unwrap_err().message;
         assert!(said.starts_with("phase: \"Joined\" is no phase") && said.contains("JoiningEtcd, Joining"), "{said}");

@@ -1,4 +1,4 @@
-//! `muster pin`: what replaces the `openssl x509 | pkey | dgst` pipeline.
+//! `muster pin`: prints CA pins, replacing the `openssl x509 | pkey | dgst` pipeline.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use crate::args::PinArgs;
 use crate::console::{Console, Document};
 use crate::exit::{Exit, Failure};
 
-/// Largest file that is read, in bytes; the bundles of public CAs are a quarter of it.
+/// Maximum file size in bytes. Public CA bundles are about a quarter of this.
 const BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Serialize)]
@@ -36,10 +36,10 @@ pub(super) fn run(args: &PinArgs, console: &mut Console) -> Result<Exit, Failure
     Ok(Exit::Done)
 }
 
-/// A file of bounded length, or standard input for `-`.
+/// Reads a file of at most `bytes_max` bytes, or standard input if `path` is `-`.
 ///
 /// # Errors
-/// If it cannot be read or is longer than `bytes_max`.
+/// Fails if the input cannot be read or exceeds `bytes_max`.
 pub(super) fn read_file(path: &Path, bytes_max: u64, console: &mut Console) -> Result<Vec<u8>, Failure> {
     use std::io::Read as _;
     if path == Path::new("-") {

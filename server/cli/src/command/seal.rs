@@ -1,4 +1,4 @@
-//! `muster seal`: the data keys, seen from outside.
+//! `muster seal`: shows and rotates the data keys.
 
 use muster_proto::admin::v1::{GetSealRequest, RotateDataKeyRequest, Seal};
 

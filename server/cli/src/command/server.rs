@@ -1,4 +1,4 @@
-//! `muster server`: Muster's own servers.
+//! `muster server`: manages the fleet's Muster servers.
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, FinishUpgradeRequest, GetStatusRequest, ListServersRequest,
@@ -23,13 +23,14 @@ use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 use crate::show;
 
-/// The advice if no majority answers, which is common when servers are being removed.
+/// The hint for a removal that fails for lack of quorum, which is common when servers are being
+/// removed.
 const WITHOUT_MAJORITY: &str = "muster status; if a majority of the voters is lost for good, nothing can be removed by this command: stop a \
                                 voter that is left and run there: muster storage lead-alone";
 
 pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
-        // These act on this host; `main` gave them runners.
+        // These commands act on the local host and are handled by the runners from `main`.
         ServerCommand::Init(_) | ServerCommand::Join(_) => {
             return Err(Failure::new(Exit::Failed, "this command is not one of a client"));
         }
@@ -65,7 +66,8 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
     let warning = show::Voters::of(&listed.items).warning();
     let messages = if console.format == Format::Table { messages(&listed.items) } else { Vec::new() };
     match console.format {
-        // Print the whole response: it says who answered and whether a majority confirmed it.
+        // Print the whole response, which includes the responding server and whether a quorum
+        // confirmed it.
         Format::Json | Format::Yaml => console.document(&Document::new("ServerList", &listed))?,
         Format::Name | Format::Table | Format::Wide => get::show(&listed.items, false, console)?,
     }
@@ -75,7 +77,8 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
     Ok(())
 }
 
-/// Each server's status message. Pending servers are skipped, since a command is shown for them.
+/// Returns each server's status message. Pending servers are skipped, because a next command is
+/// shown for them.
 fn messages(servers: &[Server]) -> Vec<String> {
     let told = servers.iter().filter(|server| !server.message.is_empty() && server.state() != ServerState::Pending);
     told.map(|server| format!("server {}: {}", server.id, plain(&server.message))).collect()
@@ -94,10 +97,11 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     Ok(())
 }
 
-/// A token is made here and known to the servers only by its public key. It works once.
+/// Creates a single-use server token. It is generated locally, and the servers receive only the
+/// hash of its public key.
 async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     refuse_name_alone(console)?;
-    // First, so that no token is made that could not be used.
+    // Fetch the endpoint first, so that no unusable token is created.
     let endpoint = EnrolmentEndpoint::of(session).await?;
     let token = MusterToken::generate()?;
     let request = CreateServerTokenRequest {
@@ -115,7 +119,7 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
     Ok(())
 }
 
-/// A server is let in by the fingerprint that was compared, not by what it says of itself.
+/// Approves a server by its compared key fingerprint, not by its self-reported details.
 async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let server = session.a_server(args.id).await?;
     let mut fields = show::Fields::default();
@@ -194,8 +198,8 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     console.answer("RootCertificate", &shown, &shown.pem, &shown.pem)
 }
 
-/// The request names the current leader, so that a retry after a lost response does not transfer
-/// again.
+/// Transfers leadership. The request names the current leader, so that a retry after a lost
+/// response does not transfer again.
 async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let request =
@@ -236,7 +240,7 @@ async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failur
     Ok(())
 }
 
-/// Says what became of a server.
+/// Prints the outcome of an action on a server.
 fn changed(server: &Server, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = show::server_name(server);
     console.answer("Server", server, &name, &format!("{name} {outcome}"))

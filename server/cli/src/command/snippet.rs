@@ -1,4 +1,5 @@
-//! `muster snippet`: what is pasted into whatever boots the machines.
+//! `muster snippet`: prints configuration for the boot loaders and provisioning tools that start
+//! machines.
 
 mod boot;
 mod system;
@@ -15,7 +16,7 @@ use crate::console::Console;
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 
-/// Largest token file that is read, in bytes.
+/// Maximum token file size in bytes.
 const TOKEN_FILE_MAX: u64 = 4096;
 
 pub(super) fn refuse_early(args: &SnippetArgs) -> Result<(), Failure> {
@@ -29,7 +30,7 @@ pub(super) fn refuse_early(args: &SnippetArgs) -> Result<(), Failure> {
     }
 }
 
-/// What machines are told.
+/// The enrolment settings that a snippet passes to machines.
 struct SnippetInputs<'a> {
     endpoint: &'a EnrolmentEndpoint,
     token: Option<&'a MusterToken>,
@@ -37,7 +38,7 @@ struct SnippetInputs<'a> {
 }
 
 impl SnippetInputs<'_> {
-    /// Parameters of the kernel command line.
+    /// Returns the kernel command-line parameters.
     fn kernel_args(&self) -> Vec<String> {
         let mut all = vec![
             format!("muster.server={}", self.endpoint.authorities().join(",")),
@@ -48,10 +49,10 @@ impl SnippetInputs<'_> {
         all
     }
 
-    /// The text of `kind`, without a line end.
+    /// Renders the snippet of the given `kind`, without a trailing newline.
     ///
     /// # Errors
-    /// If the servers have no files that it needs.
+    /// Fails if the snippet needs boot files and the servers have none.
     fn text(&self, kind: SnippetKind) -> Result<String, Failure> {
         if kind != SnippetKind::KernelArgs
             && kind != SnippetKind::Credentials
@@ -79,7 +80,8 @@ impl SnippetInputs<'_> {
     }
 }
 
-/// A warning if this kind of snippet exposes the token to users other than the machine's root.
+/// Returns a warning if this kind of snippet exposes the token to users other than the machine's
+/// root.
 fn shows_token(kind: SnippetKind) -> Option<&'static str> {
     match kind {
         SnippetKind::KernelArgs
@@ -121,7 +123,7 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
     Ok(Exit::Done)
 }
 
-/// What is pasted; in JSON and YAML as one field of a document.
+/// A snippet, as printed in JSON and YAML.
 #[derive(Serialize)]
 struct Snippet<'a> {
     name: &'a str,

@@ -1,4 +1,5 @@
-//! `muster status`: one screen, and an exit code that tells. `muster version`.
+//! `muster status`, which summarises fleet health and reflects it in the exit code, and `muster
+//! version`.
 
 use muster_proto::admin::v1::{GetStatusRequest, ListClustersRequest, ListNodesRequest, Status};
 use serde::Serialize;
@@ -9,7 +10,7 @@ use crate::exit::{Exit, Failure};
 use crate::show;
 use crate::verdict::{Contact, Known, Verdict, fleet_time};
 
-/// What `status` prints for programs: the server's answer if there is one, and the verdict.
+/// The JSON and YAML output of `status`: the server's response, if any, and the health verdict.
 #[derive(Serialize)]
 struct Answer<'a> {
     #[serde(flatten)]
@@ -20,9 +21,9 @@ struct Answer<'a> {
 pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let status = match Box::pin(ask(session)).await {
         Ok(status) => status,
-        // A server that hangs gives `Failed`.
+        // A server that hangs results in `Failed`.
         Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
-            // The error that follows has the details.
+            // The returned error contains the details.
             let verdict = Verdict::of(&Known { contact: Contact::Silent(String::new()), ..Known::default() });
             let answer = Answer { status: None, verdict: &verdict };
             console.answer("Status", &answer, "", &show::verdict_text(&verdict))?;
@@ -43,7 +44,7 @@ async fn ask(session: &Session) -> Result<Status, Failure> {
         let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
         session.call(async |mut client| client.get_status(request.clone()).await).await
     };
-    // Prefer a server with a majority: a partitioned server does not represent the fleet.
+    // Prefer a server with quorum, because a partitioned server does not represent the fleet.
     match ask(true).await {
         Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure),
         asked => asked,
@@ -67,12 +68,12 @@ struct Version<'a> {
     server: Option<&'a str>,
 }
 
-/// This program's own version.
+/// Prints the client version.
 pub(super) fn client_version(console: &mut Console) -> Result<Exit, Failure> {
     show_version(None, console)
 }
 
-/// Both; this program's own version is shown even if no server answers.
+/// Prints the client and server versions. The client version is printed even if no server responds.
 pub(super) async fn versions(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await {
         Ok(status) => show_version(Some(&status.version), console),

@@ -1,4 +1,4 @@
-//! Whole commands, from the typed line to what is printed, against a server of this process.
+//! Command tests, from the command line to the printed output, against an in-process fake server.
 
 mod change;
 mod deleting;
@@ -25,7 +25,7 @@ use crate::client::testing::{Fake, World, mk_session};
 use crate::console::testing::{Written, mk_console, mk_terminal, noon};
 use crate::exit::{Exit, Failure};
 
-/// How a command ended and what it wrote.
+/// The outcome and captured output of a command.
 struct Ran {
     outcome: Result<Exit, Failure>,
     out: String,
@@ -46,12 +46,13 @@ fn parse(line: &str) -> Cli {
     Cli::try_parse_from(std::iter::once("muster").chain(line.split_whitespace())).unwrap()
 }
 
-/// Runs `line` where nobody can be asked.
+/// Runs `line` non-interactively.
 async fn run(line: &str, world: World) -> Ran {
     run_with(line, world, None).await
 }
 
-/// Runs `line` at a terminal where somebody types `answer`.
+/// Runs `line` on a simulated terminal with `answer` as input, or non-interactively if it is
+/// `None`.
 async fn run_with(line: &str, world: World, answer: Option<&str>) -> Ran {
     let (session, fake) = mk_session(world).await;
     let cli = parse(line);
@@ -66,7 +67,7 @@ async fn run_with(line: &str, world: World, answer: Option<&str>) -> Ran {
     Ran { outcome, out: written.out(), err: written.err(), fake }
 }
 
-/// Runs `line`, which does not end by itself, until `enough` was written.
+/// Runs a long-running command until `enough` returns true for its output.
 async fn run_until(line: &str, world: World, enough: impl Fn(&Written) -> bool) -> (String, Fake) {
     let (session, fake): (Session, Fake) = mk_session(world).await;
     let cli = parse(line);

@@ -1,4 +1,5 @@
-//! `muster token`: made here, known to the server only by its public key.
+//! `muster token`: manages enrolment tokens. Tokens are generated locally, and the servers receive
+//! only the hash of the public key.
 
 use muster_cluster::{Admission, names::check_subdomain};
 use muster_proto::admin::v1::{
@@ -48,7 +49,7 @@ async fn create(
     console: &mut Console,
 ) -> Result<(), Failure> {
     refuse_name_alone(console)?;
-    // First, so that no token is made that could not be used.
+    // Fetch the endpoint first, so that no unusable token is created.
     let endpoint = EnrolmentEndpoint::of(session).await?;
     let cluster = session.chosen_cluster(cluster).await?;
     let request = CreateTokenRequest {
@@ -73,11 +74,11 @@ async fn create(
     Ok(())
 }
 
-/// Generates a token and registers its public part. `request` says what it is for; its ids and key
-/// are filled in here.
+/// Generates a token and registers its public part. `request` sets the token's scope; this function
+/// fills in the IDs and the key hash.
 ///
 /// # Errors
-/// Why the fleet refused it, or that no server answers.
+/// Fails if the server rejects the request or no server is reachable.
 pub(crate) async fn make(session: &Session, request: CreateTokenRequest) -> Result<(MusterToken, Token), Failure> {
     let token = MusterToken::generate()?;
     let (id, key_sha256) = (token.id().to_owned(), token.key_sha256().to_vec());
@@ -86,10 +87,10 @@ pub(crate) async fn make(session: &Session, request: CreateTokenRequest) -> Resu
     Ok((token, stored))
 }
 
-/// A note if machines with this token will still need an approval.
+/// Returns a note if machines that use this token will still need approval.
 pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> {
-    // Depending on the pool, a token only queues its machine. A token for a named node admits a
-    // worker wherever any token would.
+    // Depending on the pool's admission mode, a token may only queue its machine for approval. A
+    // node-bound token admits a worker wherever an unbound token would.
     let spec = show::spec(cluster);
     let pool = spec.pool(&token.pool)?;
     let way = match spec.admission(pool) {

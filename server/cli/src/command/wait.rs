@@ -16,8 +16,7 @@ use crate::exit::{Exit, Failure};
 use crate::show;
 use crate::verdict::away_reason;
 
-/// How long is waited if `--timeout` does not say: a fleet that boots from the network takes
-/// minutes.
+/// The default timeout. Network-booting a fleet takes minutes.
 const WAIT: Duration = Duration::from_secs(30 * 60);
 
 pub(super) async fn run(
@@ -100,10 +99,11 @@ enum NodeGoal {
 }
 
 impl NodeGoal {
-    /// Returns the end of the success message, or else the progress.
+    /// Returns the suffix of the success message if the goal is met, or a progress message as the
+    /// error.
     fn check(self, node: &Node) -> Result<String, String> {
         match self {
-            // The last phase of a machine that is away may long be untrue.
+            // The last reported phase of a disconnected machine may be stale.
             Self::Phase(phase) if node.phase() == phase && (phase != Phase::Ready || node.away.is_none()) => {
                 Ok(format!(" is {}", show::shown_phase(node)))
             }
@@ -113,7 +113,7 @@ impl NodeGoal {
     }
 }
 
-/// Waits for a node, which need not exist yet: named nodes enrol when they boot.
+/// Waits for a node. The node need not exist yet, because named nodes enrol when they boot.
 async fn node(
     id: &str,
     goal: NodeGoal,
@@ -127,7 +127,7 @@ async fn node(
     let nodes = Some(ListNodesRequest { node, cluster, ..ListNodesRequest::default() });
     let begin = || Watch::new(&[Kind::Node], WatchRequest { nodes: nodes.clone(), ..WatchRequest::default() });
     let (mut watch, mut found) = (begin(), BTreeMap::new());
-    // The id of the node, once it is there: others that come later are not meant.
+    // The node's ID, once found. Later nodes that match the same query are ignored.
     let mut meant: Option<String> = None;
     loop {
         match watch.next(session, Patience::Endless).await? {
@@ -138,7 +138,7 @@ async fn node(
                     found.insert(key, node);
                 }
             }
-            // Another machine may enrol under its name.
+            // Restart the watch, because another machine may enrol under the same name.
             Update::Removed(_, key) if found.contains_key(&key) => {
                 (watch, found, meant) = (begin(), BTreeMap::new(), None)
             }
@@ -155,7 +155,8 @@ async fn node(
                     Ok(result) => {
                         let name = plain(&show::node_name(&node));
                         console.answer("Node", &node, &name, &format!("{name}{result}"))?;
-                        // Only advice: the wait has succeeded, whatever this call says.
+                        // This call only provides a hint, so its failure does not affect the
+                        // result.
                         if !node.rehearsed
                             && goal == NodeGoal::Phase(Phase::Ready)
                             && let Ok(cluster) = session.cluster(&node.cluster).await
@@ -174,7 +175,7 @@ async fn node(
     }
 }
 
-/// `n1: JoiningEtcd (why)`.
+/// Formats a node's progress, such as `n1: JoiningEtcd (reason)`.
 fn progress_of(node: &Node) -> String {
     let text = format!("{}: {}", plain(show::label(node)), plain(&show::shown_phase(node)));
     let why = away_reason(node).unwrap_or(&node.message);
@@ -187,16 +188,16 @@ enum ClusterGoal {
     Healthy(ClusterCondition),
 }
 
-/// What a cluster still lacks.
+/// The unmet requirement of a cluster goal.
 enum Pending {
-    /// Ready nodes, as `control planes 1/3, workers 0/40`.
+    /// Too few Ready nodes, formatted as `control planes 1/3, workers 0/40`.
     Nodes(String),
-    /// A healthy condition, as a sentence.
+    /// The summary of a condition that is not healthy yet.
     Condition(String),
 }
 
 impl ClusterGoal {
-    /// Returns what was reached, or else what is pending.
+    /// Returns a summary if the goal is met, or the unmet requirement as the error.
     fn check(self, cluster: &Cluster) -> Result<String, Pending> {
         let healthy = |kind: ClusterCondition| check(&cluster.conditions, kind.into()).map_err(Pending::Condition);
         let (control_planes, workers) = match self {
@@ -218,7 +219,8 @@ impl ClusterGoal {
     }
 }
 
-/// Waits for a cluster. The server's own counts and conditions decide; the nodes only show progress.
+/// Waits for a cluster. The server's counts and conditions decide the result; node updates only
+/// show progress.
 async fn cluster(
     name: &str,
     goal: ClusterGoal,
@@ -239,7 +241,8 @@ async fn cluster(
                 Update::Put(id, item) => match *item {
                     Item::Node(node) => {
                         rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
-                        // The reason comes later than the phase, and its message says what helps.
+                        // The failure reason arrives after the phase, and its message contains the
+                        // fix.
                         let advice = (node.trouble() != Trouble::NoTrouble).then(|| node.message.clone());
                         let now = (node.phase, node.away.is_some(), advice);
                         if phases.insert(id, now.clone()) != Some(now) {

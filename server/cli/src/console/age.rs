@@ -1,11 +1,11 @@
-//! Times for people: ages as kubectl writes them, and full timestamps in UTC.
+//! Human-readable times: kubectl-style ages and UTC timestamps.
 
 use jiff::Timestamp;
 
-/// Shown where a time is not known.
+/// Placeholder for an unknown time.
 const UNKNOWN: &str = "<unknown>";
 
-/// A span of seconds in one or two units: `45s`, `5m`, `5m30s`, `3h20m`, `2d4h`, `30d`.
+/// Formats a duration in seconds with 1 or 2 units: `45s`, `5m`, `5m30s`, `3h20m`, `2d4h`, `30d`.
 pub(crate) fn span(seconds: u64) -> String {
     let (minute, hour, day) = (60, 3600, 86_400);
     let pair = |large: u64, name: char, small: u64, small_name: char| match seconds % large / small {
@@ -23,7 +23,7 @@ pub(crate) fn span(seconds: u64) -> String {
     }
 }
 
-/// How long ago `at` was. A time in the future, as clocks differ, is `0s` ago.
+/// Formats the time elapsed since `at`. A future time, caused by clock skew, yields `0s`.
 pub(crate) fn age(at: Option<&muster_proto::Timestamp>, now: Timestamp) -> String {
     match at {
         Some(at) => age_since(at.seconds, now),
@@ -31,12 +31,12 @@ pub(crate) fn age(at: Option<&muster_proto::Timestamp>, now: Timestamp) -> Strin
     }
 }
 
-/// How long ago a Unix time in seconds was.
+/// Formats the time elapsed since a Unix timestamp in seconds.
 pub(crate) fn age_since(unix_s: i64, now: Timestamp) -> String {
     span(now.as_second().saturating_sub(unix_s).try_into().unwrap_or(0))
 }
 
-/// RFC 3339 in UTC, to the second.
+/// Formats a time as RFC 3339 in UTC, with second precision.
 pub(crate) fn stamp(at: Option<&muster_proto::Timestamp>) -> String {
     match at.and_then(|at| Timestamp::from_second(at.seconds).ok()) {
         Some(at) => at.to_string(),
@@ -50,7 +50,7 @@ mod tests {
     use crate::console::testing::noon;
 
     #[test]
-    fn spans_read_as_kubectls() {
+    fn durations_are_formatted_like_kubectl() {
         let cases = [
             (0, "0s"),
             (119, "119s"),
@@ -69,14 +69,14 @@ mod tests {
     }
 
     #[test]
-    fn a_time_in_the_future_is_no_age() {
+    fn future_time_has_zero_age() {
         let at = muster_proto::Timestamp { seconds: noon().as_second() + 5, nanos: 0 };
         assert_eq!(age(Some(&at), noon()), "0s");
         assert_eq!(age(None, noon()), "<unknown>");
     }
 
     #[test]
-    fn stamps_are_utc() {
+    fn timestamps_are_formatted_in_utc() {
         let at = muster_proto::Timestamp { seconds: noon().as_second(), nanos: 5 };
         assert_eq!(stamp(Some(&at)), "2026-11-22T12:00:00Z");
         assert_eq!(stamp(None), "<unknown>");

@@ -1,10 +1,11 @@
-//! The machine interface: a protobuf message in canonical JSON, named by `apiVersion` and `kind`.
+//! Machine-readable output: a protobuf message as canonical JSON or YAML, tagged with `apiVersion`
+//! and `kind`.
 
 use serde::Serialize;
 
 use crate::exit::{Exit, Failure};
 
-/// Version of what `-o json` and `-o yaml` print.
+/// The `apiVersion` of `-o json` and `-o yaml` output.
 const API_VERSION: &str = "muster/v1";
 
 /// A message with its `kind`. A message that has its own `kind` field (tokens, permits) is printed
@@ -19,25 +20,25 @@ pub(crate) struct Document<'a, T> {
 }
 
 impl<'a, T> Document<'a, T> {
-    /// `message` as a `kind`.
+    /// Wraps `message` in a document of the given `kind`.
     pub(crate) fn new(kind: &'static str, message: &'a T) -> Self {
         Self { api_version: API_VERSION, kind, message }
     }
 }
 
-/// For people and `jq`.
+/// Serialises a document as indented JSON.
 pub(crate) fn json_pretty(document: &impl Serialize) -> Result<String, Failure> {
     serde_json::to_string_pretty(document).map_err(|error| unwritable(&error))
 }
 
-/// One line, for streams.
+/// Serialises a document as a single line of JSON, for streaming.
 pub(crate) fn json_line(document: &impl Serialize) -> Result<String, Failure> {
     serde_json::to_string(document).map_err(|error| unwritable(&error))
 }
 
-/// YAML with the same content.
+/// Serialises a document as YAML, with the same content as its JSON form.
 pub(crate) fn yaml(document: &impl Serialize) -> Result<String, Failure> {
-    // By way of JSON, because that is what the protobuf mapping is defined for.
+    // Convert through JSON, because the canonical protobuf mapping is defined only for JSON.
     let value: serde_json::Value = serde_json::from_str(&json_line(document)?).map_err(|error| unwritable(&error))?;
     serde_saphyr::to_string(&value).map_err(|error| unwritable(&error))
 }
@@ -65,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn json_starts_with_version_and_kind_and_is_canonical() {
+    fn json_is_canonical_and_starts_with_version_and_kind() {
         assert_eq!(
             json_line(&Document::new("PermitList", &mk_permits())).unwrap(),
             concat!(
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_are_left_out() {
+    fn default_values_are_omitted() {
         let cluster = Cluster { id: "c1".into(), workers_wanted: 8, ..Cluster::default() };
         assert_eq!(
             json_line(&Document::new("Cluster", &cluster)).unwrap(),
@@ -85,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn yaml_says_the_same_and_quotes_what_would_be_read_otherwise() {
+    fn yaml_round_trips_to_same_value_as_json() {
         let text = yaml(&Document::new("PermitList", &mk_permits())).unwrap();
         let back: serde_json::Value = serde_saphyr::from_str(&text).unwrap();
         assert_eq!(back, serde_json::to_value(Document::new("PermitList", &mk_permits())).unwrap());

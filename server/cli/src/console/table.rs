@@ -1,4 +1,4 @@
-//! Tables as kubectl prints them: upper-case headers, three spaces, no borders.
+//! kubectl-style tables: upper-case headers, 3 spaces between columns, and no borders.
 
 use comfy_table::{ColumnConstraint, Width, presets};
 
@@ -6,17 +6,17 @@ use super::words::plain;
 
 /// Spaces between columns.
 const GAP: u16 = 3;
-/// Shown for an empty cell, so that columns can be cut by `awk`.
+/// Placeholder for an empty cell, so that `awk` can split the columns.
 const EMPTY: &str = "<none>";
 
-/// How a cell is coloured on a terminal.
+/// The colour of a cell on a terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Paint {
-    /// As it should be.
+    /// Healthy (green).
     Good,
-    /// On its way, or waiting for somebody.
+    /// In progress or awaiting user action (yellow).
     Pending,
-    /// Needs somebody.
+    /// Failed or in need of attention (red).
     Bad,
 }
 
@@ -30,7 +30,7 @@ impl Paint {
     }
 }
 
-/// Rows under a header; at most one cell of a row is coloured.
+/// A table with a header. At most one cell per row is coloured.
 #[derive(Debug, Clone)]
 pub(crate) struct Table {
     header: Vec<&'static str>,
@@ -45,19 +45,19 @@ struct Row {
 }
 
 impl Table {
-    /// A table without rows.
+    /// Creates an empty table with the given header.
     pub(crate) fn new(header: impl IntoIterator<Item = &'static str>) -> Self {
         Self { header: header.into_iter().collect(), rows: Vec::new(), widths_min: Vec::new() }
     }
 
-    /// Columns at least this wide, for rows that are printed one by one.
+    /// Sets minimum column widths, so that rows printed one at a time stay aligned.
     #[must_use]
     pub(crate) fn with_widths(mut self, widths_min: &[u16]) -> Self {
         self.widths_min = widths_min.to_vec();
         self
     }
 
-    /// Adds a row; cells become [`plain`], empty ones `<none>`.
+    /// Adds a row. Cells are escaped with [`plain`], and empty cells are shown as `<none>`.
     pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) -> &mut Self {
         let cells = cells.into_iter().map(|cell| if cell.is_empty() { EMPTY.to_owned() } else { plain(&cell) });
         self.rows.push(Row { cells: cells.collect(), paint: None });
@@ -72,7 +72,7 @@ impl Table {
         }
     }
 
-    /// Header and rows.
+    /// Renders the header and the rows.
     pub(crate) fn render(&self, colour: bool) -> String {
         let mut lines = self.lines();
         if colour {
@@ -83,7 +83,7 @@ impl Table {
         join(&lines)
     }
 
-    /// Rows alone, as wide as with the header.
+    /// Renders only the rows, with the same column widths as with the header.
     pub(crate) fn render_rows(&self, colour: bool) -> String {
         let all = self.render(colour);
         all.split_once('\n').map(|(_, rows)| rows.to_owned()).unwrap_or_default()
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_are_as_wide_as_their_widest_cell_and_lines_have_no_tail() {
+    fn columns_fit_widest_cell_without_trailing_spaces() {
         assert_eq!(
             mk_table().render(false),
             "NAME          PHASE    AGE\n\
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn colours_do_not_move_columns() {
+    fn colours_do_not_affect_alignment() {
         assert_eq!(
             mk_table().render(true),
             "NAME          PHASE    AGE\n\
@@ -161,14 +161,14 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_that_reads_like_an_earlier_one_is_coloured_itself() {
+    fn colour_applies_to_correct_cell_when_text_repeats() {
         let mut table = Table::new(["NAME", "PHASE"]);
         table.row(["Ready".to_owned(), "Ready".to_owned()]).paint("PHASE", Some(Paint::Good));
         assert_eq!(table.render_rows(true), "Ready   \u{1b}[32mReady\u{1b}[0m\n");
     }
 
     #[test]
-    fn rows_printed_later_keep_the_columns() {
+    fn streamed_rows_keep_column_alignment() {
         let widths = [11, 6, 3];
         let mut first = Table::new(["NAME", "PHASE", "AGE"]).with_widths(&widths);
         first.row(["n1".to_owned(), "Ready".to_owned(), "5m".to_owned()]);
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_with_escape_sequences_is_written_out() {
+    fn escape_sequences_in_cells_are_escaped() {
         let mut table = Table::new(["NAME"]);
         table.row(["x\u{1b}[1A\nforged".to_owned()]);
         assert_eq!(table.render(true), "NAME\nx\\u{1b}[1A\\u{a}forged\n");

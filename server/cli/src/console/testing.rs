@@ -1,4 +1,4 @@
-//! A console whose outputs can be read afterwards.
+//! A test console that captures its output.
 
 use std::cell::RefCell;
 use std::io::{Cursor, Write};
@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use super::{Console, Format, Timestamp, Words};
 
-/// What a console wrote.
+/// The captured standard output and standard error of a console.
 #[derive(Clone, Default)]
 pub(crate) struct Written {
     out: Rc<RefCell<Vec<u8>>>,
@@ -35,12 +35,12 @@ impl Write for Shared {
     }
 }
 
-/// 2026-11-22T12:00:00Z, the "now" of all console tests.
+/// Returns 2026-11-22T12:00:00Z, the current time in all console tests.
 pub(crate) fn noon() -> Timestamp {
     Timestamp::from_second(1_795_348_800).unwrap()
 }
 
-/// A console that is no terminal, at [`noon`].
+/// Creates a non-interactive console with its clock fixed at [`noon`].
 pub(crate) fn mk_console(format: Format) -> (Console, Written) {
     let written = Written::default();
     let console = Console {
@@ -62,7 +62,7 @@ pub(crate) fn mk_console(format: Format) -> (Console, Written) {
     (console, written)
 }
 
-/// The same with somebody at the terminal who types `answer`.
+/// Creates an interactive console with `answer` as its input.
 pub(crate) fn mk_terminal(answer: &str) -> (Console, Written) {
     let (mut console, written) = mk_console(Format::Table);
     console.interactive = true;

@@ -1,5 +1,4 @@
-//! Messages for people on a shared standard error, and the escaping of untrusted text for a
-//! terminal.
+//! A shared standard error writer, and escaping of untrusted text for terminals.
 
 use std::cell::RefCell;
 use std::fmt::Write as _;
@@ -9,7 +8,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-/// Writes to people. Cheap to clone.
+/// A shared handle to standard error. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Words(Rc<RefCell<Box<dyn Write>>>);
 
@@ -18,9 +17,9 @@ impl Words {
         Self(Rc::new(RefCell::new(Box::new(out))))
     }
 
-    /// Says something that must be heard, on a line of its own.
+    /// Prints a message on its own line, regardless of `--quiet`.
     pub(crate) fn warn(&self, words: &str) {
-        // If standard error is gone there is nobody to tell.
+        // A failure to write to standard error cannot be reported anywhere.
         let _ = writeln!(self.0.borrow_mut(), "{words}");
     }
 }
@@ -35,8 +34,8 @@ impl Write for Words {
     }
 }
 
-/// `text` with every control, invisible and direction-changing character written as `\u{…}`, line
-/// ends included.
+/// Escapes every control, invisible and bidirectional formatting character in `text` as `\u{…}`,
+/// including newlines.
 pub(crate) fn plain(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -50,8 +49,8 @@ pub(crate) fn plain(text: &str) -> String {
     out
 }
 
-/// Characters that show nothing, look like a blank, or change the order of their neighbours. U+2800
-/// is Braille without dots, U+1D159 a note without a head.
+/// Checks whether `c` is invisible, looks like a space, or reorders adjacent text. U+2800 is the
+/// blank Braille pattern, and U+1D159 is the null notehead.
 fn is_invisible(c: char) -> bool {
     static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"[\p{Format}\p{Default_Ignorable_Code_Point}\p{Separator}\u{2800}\u{1d159}]")
@@ -65,18 +64,18 @@ mod tests {
     use super::plain;
 
     #[test]
-    fn ordinary_text_stays_as_it_is() {
+    fn ordinary_text_is_unchanged() {
         assert_eq!(plain("n1 – Über 10 °C"), "n1 – Über 10 °C");
     }
 
     #[test]
-    fn controls_are_written_out() {
+    fn control_characters_are_escaped() {
         assert_eq!(plain("a\u{1b}[2Jb\r\n\tc\u{7f}\u{9b}"), "a\\u{1b}[2Jb\\u{d}\\u{a}\\u{9}c\\u{7f}\\u{9b}");
         assert_eq!(plain("abc\u{202e}fed"), "abc\\u{202e}fed");
     }
 
     #[test]
-    fn what_cannot_be_seen_is_written_out() {
+    fn invisible_characters_are_escaped() {
         let unseen = "\u{ad}\u{34f}\u{61c}\u{200b}\u{2028}\u{2065}\u{2800}\u{3164}\u{fe0f}\u{feff}\u{e0041}";
         for c in unseen.chars().chain("\u{a0}\u{2003}\u{3000}\u{1d159}".chars()) {
             assert_eq!(plain(&format!("cp{c}-1")), format!("cp{}-1", c.escape_unicode()));

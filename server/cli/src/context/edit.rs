@@ -10,11 +10,11 @@ use toml_edit::{DocumentMut, Item, TableLike};
 
 use super::Config;
 
-/// Stands above the list that Muster keeps.
+/// The comment written above the `learned` list.
 const LEARNED: &str =
     "# Kept by muster: all voters of the fleet. Addresses of your own go into `servers`, which are tried first.\n";
 
-/// Why the file could not be changed; it is as it was.
+/// An error from editing the configuration file. The file is left unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum EditError {
     /// Reading or writing failed.
@@ -22,25 +22,25 @@ pub enum EditError {
     Io {
         /// The configuration file.
         path: String,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// What is there is no configuration file, or can't be changed without rewriting it.
+    /// The file is not a valid configuration file, or cannot be edited without reformatting it.
     #[error("{path} cannot be changed: {reason}; change it by hand")]
     Unusable {
         /// The configuration file.
         path: String,
-        /// What is wrong with the file, as a sentence.
+        /// A description of the problem.
         reason: String,
     },
 }
 
-/// Applies `change` to the context `name` and to the choice of current context in the file at
-/// `path`. A missing file is created with mode 0600, and its folders with 0700. The result is
-/// parsed again before it atomically replaces the file.
+/// Applies `change` to the context `name` and to `current_context` in the file at `path`. A missing
+/// file is created with mode 0600, and its directories with 0700. The result is parsed again before
+/// it atomically replaces the file.
 ///
 /// # Errors
-/// If the file cannot be read, understood or written.
+/// Fails if the file cannot be read, parsed or written.
 pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) -> T) -> Result<T, EditError> {
     let io = |source| EditError::Io { path: path.display().to_string(), source };
     let unusable = |reason| EditError::Unusable { path: path.display().to_string(), reason };
@@ -65,7 +65,8 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
     Ok(outcome)
 }
 
-/// The text with what `after` has of the context `name`, and the current context.
+/// Returns `before` with the context `name` and `current_context` updated to their values in
+/// `after`.
 fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Option<String> {
     let mut document: DocumentMut = before.parse().ok()?;
     let whole: DocumentMut = toml::to_string(after).ok()?.parse().ok()?;
@@ -99,15 +100,15 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     Some(format!("{head}{document}"))
 }
 
-/// An implicit table, which has no header of its own.
+/// Returns an implicit table, which has no header of its own.
 fn unseen_table() -> Item {
     let mut table = toml_edit::Table::new();
     table.set_implicit(true);
     Item::Table(table)
 }
 
-/// Gives `table` what `new` has under `key`. Where `old` has the same, the line stays as it is
-/// written, with its comment.
+/// Sets `key` in `table` to its value in `new`. If `old` has the same value, the line and its
+/// comment are left untouched.
 fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     if old.get(key).map(Item::to_string) == new.get(key).map(Item::to_string) {
         return;
@@ -119,7 +120,8 @@ fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     }
 }
 
-/// Adds the comment that Muster maintains the `learned` list, where the layout allows one.
+/// Adds the comment stating that Muster maintains the `learned` list, if the layout allows
+/// comments.
 fn explain_learned(context: &mut Item) {
     if let Some(mut key) = context.as_table_mut().and_then(|table| table.key_mut("learned")) {
         key.leaf_decor_mut().set_prefix(LEARNED);

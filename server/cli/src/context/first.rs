@@ -1,29 +1,29 @@
-//! The context that a server writes for its own host, and keeps up to date at each start.
+//! The context that a server writes for its own host and updates on every start.
 
 use std::path::Path;
 
 use super::Context;
 use super::edit::{EditError, edit};
 
-/// What became of the context.
+/// The outcome of [`write_first_context`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FirstContext {
-    /// It is there now.
+    /// The context was created.
     Written,
-    /// It was there already.
+    /// The context already existed and was up to date.
     AlreadyThere,
-    /// It was there, and knows the fleet's servers as they are now.
+    /// The context already existed, and its server list or root CA pin was updated.
     ServersLearned,
-    /// One of another fleet, or with other credentials, has that name; nothing was changed.
+    /// A context for another fleet or with other credentials has this name. Nothing was changed.
     NameTaken,
 }
 
-/// Adds `context` as `name` to the configuration file at `path`, and makes it current if none is.
-/// An existing context with the same fleet and credentials gets the new list of servers.
-/// `former_pin` is the pin of the fleet's previous root.
+/// Adds `context` as `name` to the configuration file at `path`, and makes it current if no context
+/// is. An existing context with the same fleet and credentials gets the new server list.
+/// `former_pin` is the pin of the fleet's previous root CA.
 ///
 /// # Errors
-/// If the file cannot be read, understood or written.
+/// Fails if the file cannot be read, parsed or written.
 pub fn write_first_context(
     path: &Path,
     name: &str,
@@ -52,7 +52,8 @@ pub fn write_first_context(
     })
 }
 
-/// Paths count from the folder of the file, whichever way they are written.
+/// Checks whether two contexts have the same pin and credential files. Relative paths are resolved
+/// against `folder`.
 fn is_same_operator(folder: &Path, one: &Context, other: &Context) -> bool {
     let paths = |context: &Context| (folder.join(&context.certificate), folder.join(&context.key));
     one.ca_hash == other.ca_hash && paths(one) == paths(other)
@@ -89,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_file_is_private_and_its_context_is_current() {
+    fn new_file_is_private_and_sets_current_context() {
         let (_folder, path) = mk_path();
         assert_eq!(write_first_context(&path, "lab", &mk_context("a"), None).unwrap(), FirstContext::Written);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
@@ -99,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_context_again_changes_nothing() {
+    fn writing_same_context_is_idempotent() {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let before = fs::read(&path).unwrap();
@@ -108,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_context_of_another_fleet_or_operator_is_never_overwritten() {
+    fn context_of_other_fleet_or_user_is_not_overwritten() {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let before = fs::read(&path).unwrap();
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_context_knows_the_servers_as_they_are_and_keeps_what_a_person_wrote() {
+    fn server_list_update_preserves_manual_edits() {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let text = fs::read_to_string(&path).unwrap();
@@ -138,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_context_with_whole_paths_is_the_same_operators() {
+    fn absolute_and_relative_credential_paths_are_equivalent() {
         let (_folder, path) = mk_path();
         let folder = path.parent().unwrap();
         let whole =
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_behind_a_link_is_changed_where_it_is_and_keeps_its_mode() {
+    fn symlinked_file_is_edited_in_place_and_keeps_mode() {
         let (folder, path) = mk_path();
         let kept = folder.path().join("dotfiles.toml");
         fs::write(&kept, "").unwrap();
@@ -162,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn contexts_written_in_one_line_are_extended_too() {
+    fn inline_contexts_table_can_be_extended() {
         let (_folder, path) = mk_path();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, "contexts = {}\n").unwrap();
@@ -171,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn other_contexts_and_comments_stay_and_so_does_the_current_one() {
+    fn adding_context_preserves_others_and_comments() {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let commented = fs::read_to_string(&path).unwrap() + "# mine";
@@ -184,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_something_else_is_left_alone() {
+    fn invalid_file_is_left_unchanged() {
         let (_folder, path) = mk_path();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         for text in ["not toml at all", "contexts = 3\n"] {
@@ -196,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_context_follows_the_root_of_its_fleet_and_no_other() {
+    fn pin_is_updated_only_from_former_root_ca() {
         let (_folder, path) = mk_path();
         write_first_context(&path, "lab", &mk_context("a"), None).unwrap();
         let next = Context { ca_hash: "sha256:11".into(), ..mk_context("a") };

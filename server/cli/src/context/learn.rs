@@ -1,5 +1,5 @@
-//! Saves the fleet's servers in the context of each command, so that the next command still finds
-//! one if the first is down.
+//! Saves the fleet's server list in the context after each command, so that later commands can fail
+//! over if a server is down.
 
 use super::edit::{EditError, edit};
 use super::{name_of, path_of};
@@ -7,12 +7,11 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Saves the voters and removed servers that the fleet reported in this command's context.
-/// `answered` is the server that responded; it is tried first from now on. Returns whether anything
-/// changed.
+/// Saves the reported voters and removed servers in this command's context. `answered` is the
+/// server that responded; it is tried first from now on. Returns whether anything changed.
 ///
 /// # Errors
-/// If the file cannot be changed. Only the update is lost.
+/// Fails if the file cannot be edited. Only this update is lost.
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
@@ -37,10 +36,10 @@ pub(crate) fn learn(
     })
 }
 
-/// Saves the fleet's new root pin in this command's context.
+/// Saves the pin of the fleet's new root CA in this command's context.
 ///
 /// # Errors
-/// If the file can't be changed.
+/// Fails if the file cannot be edited.
 pub(crate) fn follow_root(globals: &Globals, environment: &Environment, pin: &str) -> Result<(), EditError> {
     let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(()) };
     let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
@@ -53,8 +52,9 @@ pub(crate) fn follow_root(globals: &Globals, environment: &Environment, pin: &st
     })
 }
 
-/// The new list: the reported servers in their existing order, with `answered` first. That one is
-/// kept even if it was not reported, since it may be the only reachable address.
+/// Merges the reported servers into the list, keeping the existing order and moving `answered` to
+/// the front. `answered` is kept even if it was not reported, since it may be the only reachable
+/// address.
 fn learned(before: &[String], told: &[String], answered: &str) -> Vec<String> {
     let stays = |url: &&String| told.contains(url) || *url == answered;
     let known = before.iter().filter(stays);
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn servers_that_joined_are_added_and_those_that_left_go() {
+    fn learned_list_tracks_added_and_removed_servers() {
         let after = |before: &str, told: &str, answered: &str| learned(&urls(before), &urls(told), answered).join(" ");
         assert_eq!(after("a", "a b c", "a"), "a b c");
         assert_eq!(after("a b c", "a c", "a"), "a c");
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_context_in_use_learns() {
+    fn only_active_context_is_updated() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config.toml");
         let context = "ca_hash = \"x\"\ncertificate = \"c\"\nkey = \"k\"\n";

@@ -1,4 +1,4 @@
-//! Lets root on a server's host use the operator context of the packaged service.
+//! Lets root on a server's host use the admin context of the packaged service.
 //!
 //! The service's user controls that context, so root must not follow its paths or write beside it.
 //! Root reads three files by fixed names and keeps a private copy. Commands then use the copy like
@@ -21,7 +21,7 @@ use crate::exit::Failure;
 const CONFIG: &str = "config.toml";
 const CERTIFICATE: &str = "local.crt";
 const KEY: &str = "local.key";
-/// Holds the digest of the files that were copied last.
+/// Name of the file that holds the digest of the most recently copied files.
 const DIGEST: &str = "source.sha256";
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
@@ -50,10 +50,11 @@ impl ServiceContext {
         self.copy.join(CONFIG)
     }
 
-    /// Brings the copy up to date.
+    /// Updates root's copy from the service's files.
     ///
     /// # Errors
-    /// If the service's files are missing, invalid or unsafe to read, or the copy cannot be written.
+    /// Fails if the service's files are missing, invalid or unsafe to read, or the copy cannot be
+    /// written.
     pub(super) fn refresh(&self) -> Result<(), Failure> {
         self.copy_if_changed().map_err(|error| {
             invalid(&format!("cannot use the operator context of muster.service: {error}"))
@@ -86,7 +87,7 @@ impl ServiceContext {
         write(KEY, &key)?;
         write(CERTIFICATE, &certificate)?;
         let edited = edit(&self.path(), HOST_CONTEXT, |copy| {
-            // Only commands learn of removed servers; the service does not list them.
+            // Keep the removed servers: only commands record them, the service does not.
             context.removed.extend(copy.contexts.remove(HOST_CONTEXT).into_iter().flat_map(|old| old.removed));
             copy.contexts.insert(HOST_CONTEXT.to_owned(), context);
         });
@@ -95,8 +96,8 @@ impl ServiceContext {
     }
 }
 
-/// Reads a regular file of the user `owner`. Checking the open file rules out a hard link to
-/// another user's file, and a swap after the check.
+/// Reads a regular file owned by `owner`. Checking the open file rules out a hard link to another
+/// user's file, and a swap after the check.
 fn read_owned(path: &Path, owner: u32) -> io::Result<Zeroizing<Vec<u8>>> {
     let refused = || io::Error::other("it is not a regular file of the service's user");
     // Without NONBLOCK, opening a FIFO would wait for a writer.
@@ -146,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn root_uses_a_private_copy_and_ignores_the_paths_in_the_services_file() {
+    fn root_uses_private_copy_and_ignores_service_paths() {
         let (_top, service, root) = server_host();
         assert!(is_there(&Globals::default(), &root));
         let context = choose(&Globals::default(), &root).unwrap();
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn other_users_and_a_root_with_its_own_context_do_not_use_it() {
+    fn service_context_is_only_fallback_for_root() {
         let (top, service, root) = server_host();
         let user = Environment { service: None, ..root.clone() };
         assert!(choose(&Globals::default(), &user).unwrap_err().next.unwrap().contains("as root"));
@@ -171,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kubeconfig_that_names_the_copy_works_after_a_reboot() {
+    fn kubeconfig_referencing_copy_works_after_reboot() {
         let (_top, service, root) = server_host();
         let kubectl = Globals { config: Some(service.path()), context: Some("local".into()), ..Globals::default() };
         choose(&kubectl, &root).unwrap();
@@ -181,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_write_only_to_the_copy_which_follows_the_service() {
+    fn commands_write_only_to_copy_that_tracks_service() {
         let (_top, service, root) = server_host();
         let globals = Globals::default();
         choose(&globals, &root).unwrap();
@@ -197,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn links_fifos_and_oversized_files_are_refused() {
+    fn symlinks_fifos_and_oversized_files_are_rejected() {
         let traps: [fn(&Path, &Path); 3] = [
             |path, secret| symlink(secret, path).unwrap(),
             |path, _| rustix::fs::mkfifoat(rustix::fs::CWD, path, rustix::fs::Mode::RWXU).unwrap(),
@@ -217,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_another_user_is_refused() {
+    fn file_owned_by_other_user_is_rejected() {
         let (_top, service, _) = server_host();
         let path = service.source.join(KEY);
         let owner = path.metadata().unwrap().uid();

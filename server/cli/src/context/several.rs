@@ -1,4 +1,5 @@
-//! Several fleets on one machine. If it is unclear which one is meant, the command is refused.
+//! Manages contexts for several fleets on one machine. A command is refused if the target fleet is
+//! ambiguous.
 
 use std::fs;
 use std::path::Path;
@@ -13,20 +14,24 @@ use crate::client::{Session, renewal};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// The settings in a folder that `muster operator add` has made.
+/// Name of the configuration file in a directory created by `muster operator add`.
 const IN_FOLDER: &str = "config.toml";
 
-/// Copies an operator's folder into the file `path` and beside it, as the context `name`. Adding a
-/// context next to others leaves none current, so that neither a person nor a script reaches the
-/// wrong fleet by default.
+/// Imports a user's credentials directory as the context `name` into the file at `path`, copying
+/// the key and certificate next to that file.
+///
+/// Adding a context alongside others clears the current context, so that no user or script targets
+/// the wrong fleet by default.
 ///
 /// # Errors
-/// If the folder can't be used, the name is taken and not to be replaced, or the disk refuses.
+/// Fails if the directory is invalid, the name is taken and `replace` is not set, or a file cannot
+/// be written.
 pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Result<(), Failure> {
     muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("the context's name: {why}")))?;
     let given = current(&folder.join(IN_FOLDER))?;
     Session::of_context(&given, None)?;
-    // Named after the key, so that no other key is ever overwritten.
+    // The files are named after the key's fingerprint, so that a different key is never
+    // overwritten.
     let stem = format!("{name}-{}", hex::encode(&renewal::operator(&given)?.spki_fingerprint.as_bytes()[..8]));
     let kept =
         Context { certificate: format!("{stem}.crt").into(), key: format!("{stem}.key").into(), ..given.clone() };
@@ -58,20 +63,20 @@ fn copy(from: &Path, to: &Path, mode: u32) -> Result<(), Failure> {
     copied.map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", to.display())))
 }
 
-/// Has commands without `--context` use that one.
+/// Makes `name` the current context, which commands use when `--context` is not given.
 ///
 /// # Errors
-/// If there is no such context, or the file can't be changed.
+/// Fails if the context does not exist or the file cannot be edited.
 pub(crate) fn make_current(path: &Path, name: &str) -> Result<(), Failure> {
     let named = Globals { config: Some(path.to_owned()), context: Some(name.to_owned()), ..Globals::default() };
     choose(&named, &Environment::default())?;
     edit(path, name, |config| config.current_context = Some(name.to_owned())).map_err(|error| not_changed(&error))
 }
 
-/// Each context of the file with its name, and whether commands without `--context` use it.
+/// Lists the file's contexts, each with its name and whether it is the current one.
 ///
 /// # Errors
-/// If the file can't be read.
+/// Fails if the file cannot be read.
 pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> {
     let config = read(path)?;
     let current = name_of(&Globals::default(), &config, path).ok();
@@ -79,8 +84,9 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
     Ok(config.contexts.into_iter().map(one).collect())
 }
 
-/// Refuses to run if the configuration folder contains another fleet's folder. `cp -r` and `scp -r`
-/// do that when the target exists, and the user then expects commands to go to the new fleet.
+/// Fails if the configuration directory contains another fleet's credentials directory. `cp -r` and
+/// `scp -r` nest it there when the target exists, and the user then expects commands to go to the
+/// new fleet.
 pub(super) fn refuse_folder_inside(path: &Path, config: &Config) -> Result<(), Failure> {
     let fleet_of = |context: Context| Some(renewal::operator(&context).ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().in_file(path)));

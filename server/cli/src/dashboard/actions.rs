@@ -1,5 +1,5 @@
-//! The actions that an operator can start from the dashboard. Each is one call, or one per machine,
-//! and refers to what was on the screen.
+//! The actions that a user can start from the dashboard. Each makes one API call, or one per
+//! machine, based on the data that was displayed.
 
 use std::rc::Rc;
 
@@ -18,38 +18,39 @@ use crate::client::{Session, request_id};
 use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, make_token};
 use crate::exit::{Exit, Failure};
 
-/// Capacity of the queue of actions. People start one at a time.
+/// Capacity of the action queue. Users start one action at a time.
 const WAITING: usize = 16;
-/// The last lines of a machine that a page shows.
+/// Number of trailing log lines shown for a machine.
 const LINES: usize = 200;
 
-/// One action.
+/// An action requested from the dashboard.
 pub(super) enum Action {
-    /// Lets these machines in.
+    /// Approves these machines.
     Approve(Vec<ApproveNodeRequest>),
     Decide(NodeAction, Vec<NodeRequest>),
     /// Drains, reboots or uncordons machines.
     Maintain(MaintainNodesRequest),
     /// Pauses or resumes a cluster's maintenance.
     Steer(SteerMaintenanceRequest),
-    /// Revokes the token with that id.
+    /// Revokes the token with this ID.
     Revoke(String),
-    /// Makes an enrolment token, and the line that uses it.
+    /// Creates an enrolment token and the command that uses it.
     MakeToken(CreateTokenRequest),
     MakeJoinLine(CreateJoinCommandRequest),
-    /// Fetches the last lines of the log of the machine with that id.
+    /// Fetches the last log lines of the machine with this ID.
     ReadLog(String),
 }
 
 impl Action {
-    /// The same decision about each of the machines with these ids.
+    /// Creates an action that applies `operation` to each machine in `ids`.
     pub(super) fn decide<'a>(operation: NodeAction, ids: impl Iterator<Item = &'a str>, reason: &str) -> Self {
         let request =
             |id: &str| NodeRequest { request_id: request_id(), node: id.into(), reason: reason.into(), force: false };
         Self::Decide(operation, ids.map(request).collect())
     }
 
-    /// Parses a maintenance operation of a form. `id` is that of a machine or of a cluster.
+    /// Parses a maintenance operation submitted by a form. `id` is a machine ID or a cluster ID,
+    /// depending on the operation.
     pub(super) fn maintenance(operation: &str, id: String) -> Option<Self> {
         let request_id = request_id();
         match (Maintain::from_str_name(operation), Steer::from_str_name(operation)) {
@@ -65,17 +66,18 @@ impl Action {
     }
 }
 
-/// An action that can be taken back.
+/// A completed action that can be undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Undo {
-    /// `None`: the machines were let in.
+    /// The action that was performed. `None` means approval.
     pub(super) done: Option<NodeAction>,
-    /// Their ids.
+    /// IDs of the affected machines.
     pub(super) nodes: Vec<String>,
 }
 
 impl Undo {
-    /// What takes it back for an operator of that role, and a sentence on what that does.
+    /// Returns the action that undoes this one, with a description of its effect, or `None` if
+    /// `role` cannot undo it.
     pub(super) fn by(&self, role: Role) -> Option<(NodeAction, &'static str)> {
         match (self.done, role) {
             _ if self.nodes.is_empty() => None,
@@ -96,8 +98,8 @@ impl Undo {
     }
 }
 
-/// The approval request for the key and facts that are shown. The server refuses it if they have
-/// changed.
+/// Builds an approval request for the displayed key and facts. The server rejects it if they have
+/// changed since.
 pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id(),
@@ -108,25 +110,25 @@ pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
     }
 }
 
-/// What an action has done.
+/// The result of an action.
 #[derive(Clone, Default)]
 pub(super) struct ActionOutcome {
-    /// Sentences, or the lines of a log.
+    /// Result messages, or the lines of a log.
     pub(super) words: Vec<String>,
-    /// Of several machines: which were refused, and why.
+    /// One error message for each machine that the action failed for.
     pub(super) refused: Vec<String>,
-    /// A token, or a line with one. It is shown once.
+    /// A token, or a command that contains one. It is shown only once.
     pub(super) secret: Option<String>,
     pub(super) undo: Option<Undo>,
 }
 
-/// An action, and where to send what came of it.
+/// A queued action and the channel for its result.
 pub struct ActionRequest {
     action: Action,
     reply: oneshot::Sender<Result<ActionOutcome, Failure>>,
 }
 
-/// Runs actions with one operator's rights. Cheap to clone.
+/// A handle for running actions with one user's permissions. Cheap to clone.
 #[derive(Clone)]
 pub struct Actions {
     queue: mpsc::Sender<ActionRequest>,
@@ -143,14 +145,14 @@ impl Actions {
     }
 }
 
-/// The two ends of a queue: actions are asked for at the first, and [`run`] takes them from the
-/// second.
+/// Creates the action queue. Actions are submitted through the [`Actions`] handle, and [`run`]
+/// consumes the receiver.
 pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
     let (actions, asked) = mpsc::channel(WAITING);
     (Actions { queue: actions, notices: Notices::default() }, asked)
 }
 
-/// Runs queued actions with the rights of `fleet`'s operator, until the queue is closed.
+/// Runs queued actions with the permissions of `fleet`'s user until the queue is closed.
 pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
     while let Some(ActionRequest { action, reply }) = asked.recv().await {
         let fleet = Rc::clone(&fleet);
@@ -159,13 +161,13 @@ pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
                 Ok(session) => perform(&session, action).await,
                 Err(failure) => Err(failure),
             };
-            // Whoever pressed it may have closed the page.
+            // The user may have closed the page.
             let _ = reply.send(done.map_err(in_one_line));
         });
     }
 }
 
-/// Without the line breaks that a shell shows.
+/// Collapses the failure's message into a single line.
 pub(super) fn in_one_line(failure: Failure) -> Failure {
     Failure { message: failure.message.split_whitespace().collect::<Vec<_>>().join(" "), ..failure }
 }
@@ -175,7 +177,8 @@ impl ActionOutcome {
         Self { words: vec![words], ..Self::default() }
     }
 
-    /// The title of an action's result. An unreachable fleet does not count as a refusal.
+    /// Returns the heading for an action's result. An unreachable fleet does not count as a
+    /// refusal.
     pub(super) fn title(done: &Result<Self, Failure>) -> &'static str {
         match done {
             Ok(done) if done.refused.is_empty() => "Done",
@@ -241,7 +244,8 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Acti
         match session.call(async |mut client| client.approve_node(request.clone()).await).await {
             Ok(node) => {
                 done += 1;
-                // A removal would not bring back the node that a machine has replaced.
+                // Replacements cannot be undone: removing the machine would not restore the node
+                // that it replaced.
                 undo.nodes.extend((!request.replace && !request.undo).then_some(node.id));
             }
             Err(failure) => {

@@ -1,5 +1,5 @@
-//! What the pages show: a copy of the fleet's records, kept up to date by one watch and one stream
-//! of events, however many pages are open.
+//! A cache of the fleet's records, shared by all open pages and kept up to date by one watch and
+//! one event stream.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -24,66 +24,66 @@ use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
 use crate::verdict::{Contact, Known, Verdict, fleet_time};
 
-/// What is watched. The servers are in the status.
+/// The watched resource kinds. Servers are included in the status.
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit, Kind::Status];
-/// Between two tries to reach the fleet.
+/// Delay between attempts to reach the fleet.
 const AGAIN: Duration = Duration::from_secs(1);
-/// Between leaving a server and asking the next.
+/// Delay before failing over to the next server.
 const MOVE: Duration = Duration::from_millis(200);
-/// The watch waits no longer for a question beside it.
+/// Timeout for the status request made alongside the watch.
 const ASK_WITHIN: Duration = Duration::from_secs(3);
-/// Without an answer for this long, no server answers. It is enough to leave one that hangs for
-/// another one, and less than it takes to try several that hang.
+/// Time without a response after which the fleet is reported as unreachable. It is long enough to
+/// fail over from one hung server, but shorter than trying several.
 const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
-/// Events that are kept, the latest.
+/// Number of most recent events that are kept.
 const EVENTS_KEPT: usize = 500;
-/// How far back the first of them are.
+/// How far back the initial event list goes.
 const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
-/// A page waits no longer for the first records.
+/// How long a page waits for the initial records.
 const FIRST_WITHIN: Duration = Duration::from_secs(3);
-/// A page waits no longer for the watch to bring what an approval has changed.
+/// How long a page waits for the watch to reflect an approval.
 const CHANGE_WITHIN: Duration = Duration::from_secs(2);
 
-/// The records that all pages show, with a notification of each change. Cheap to clone.
+/// The shared cache of records behind all pages, with change notification. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Board {
     records: Arc<RwLock<Records>>,
     changed: watch::Sender<u64>,
-    /// Which tiles open pages have.
+    /// The tile sets recently sent to open pages.
     pub(super) sent: Sent,
 }
 
-/// Copies of the fleet's records, by the ids that the watch gives them.
+/// Cached copies of the fleet's records, keyed by the IDs used in the watch.
 #[derive(Default)]
 pub(super) struct Records {
     pub(super) nodes: BTreeMap<String, Node>,
     pub(super) clusters: BTreeMap<String, Cluster>,
     pub(super) permits: BTreeMap<String, Permit>,
     pub(super) tokens: BTreeMap<String, Token>,
-    /// The latest, oldest first.
+    /// The most recent events, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
-    /// Only on the pages of `muster demo`.
+    /// The simulation's status. Set only for `muster demo`.
     pub(super) rehearsal: Option<super::rehearsal::Rehearsal>,
-    /// While no server answers: the time of the last data, and the last error.
+    /// While no server responds: the time of the last data, and the last error.
     pub(super) silent: Option<(Timestamp, String)>,
-    /// The servers answer, and refuse this operator.
+    /// Whether the servers are reachable but reject this user.
     is_refused: bool,
-    /// When a server has said last that this is all.
+    /// When the last `Synced` message was received.
     answered: Option<Timestamp>,
-    /// When a majority of the servers last confirmed these records.
+    /// When a quorum last confirmed these records.
     pub(super) confirmed: Option<Timestamp>,
-    /// By how much the fleet's clock is ahead of this machine's.
+    /// Offset of the fleet's clock from the local clock. Positive if the fleet is ahead.
     clock_ahead: SignedDuration,
 }
 
 impl Board {
-    /// The records as they are. Not to be held over an await.
+    /// Locks the records for reading. Do not hold the guard across an `.await`.
     pub(super) fn look(&self) -> RwLockReadGuard<'_, Records> {
         self.records.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Its value changes with the records.
+    /// Subscribes to a counter that is incremented on every change to the records.
     pub(super) fn watch(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }
@@ -93,7 +93,7 @@ impl Board {
         self.changed.send_modify(|version| *version += 1);
     }
 
-    /// Waits until the first records have arrived, or no server answers.
+    /// Waits until the initial records have arrived or the fleet is found to be unreachable.
     pub(super) async fn first(&self) {
         let mut changed = self.watch();
         let is_there = || {
@@ -105,8 +105,8 @@ impl Board {
         let _ = timeout(FIRST_WITHIN, wait).await;
     }
 
-    /// Waits a moment until no more than `refused` of the machines with these ids wait for
-    /// approval. The answer to an approval comes before the watch tells of it.
+    /// Waits briefly until at most `refused` of the machines in `ids` are still pending approval.
+    /// This is needed because an approval's response arrives before the watch reflects it.
     pub(super) async fn until_let_in(&self, ids: &[String], refused: usize) {
         let mut changed = self.watch();
         let is_there = || {
@@ -129,13 +129,13 @@ impl Board {
     }
 }
 
-/// The time that pages show ages by.
+/// Returns the current time, for displaying ages.
 #[expect(clippy::disallowed_methods, reason = "ages are shown to people, nothing is decided by it")]
 pub(super) fn now() -> Timestamp {
     Timestamp::now()
 }
 
-/// Keeps the records up to date until it is dropped.
+/// Keeps `board` up to date until the future is dropped.
 pub async fn follow(fleet: Rc<Fleet>, board: Board) {
     let mut watch = Watch::new(&KINDS, WatchRequest::default());
     let records = async {
@@ -149,7 +149,7 @@ pub async fn follow(fleet: Rc<Fleet>, board: Board) {
     };
     let events = async {
         loop {
-            // Whether a server answers is told by the records.
+            // Errors are ignored here because the records watch already reports connectivity.
             let _ = follow_events(&fleet, &board).await;
             sleep(AGAIN).await;
         }
@@ -157,7 +157,8 @@ pub async fn follow(fleet: Rc<Fleet>, board: Board) {
     tokio::join!(records, events, notice_silence(&board));
 }
 
-/// Says that no server answers while the tries to reach one still go on.
+/// Marks the fleet as unreachable after `SILENT_AFTER`, even while connection attempts are still in
+/// progress.
 async fn notice_silence(board: &Board) {
     loop {
         sleep(AGAIN).await;
@@ -168,11 +169,11 @@ async fn notice_silence(board: &Board) {
     }
 }
 
-/// Follows one server. It ends well if that one has answered and another should be tried now: one
-/// server that is lost is no reason to say that none answers.
+/// Watches the records on one server. Returns `Ok` if that server had responded and another should
+/// now be tried, because losing one server does not mean that the fleet is unreachable.
 async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
-    // The server that was left, perhaps because it hangs, is asked last.
+    // Try the previous server last, since it may be hung.
     watch.avoid_last_server(&session);
     let (mut learned, mut has_answered) = (None, false);
     loop {
@@ -185,13 +186,13 @@ async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Resu
         board.change(|records| records.update(update));
         let group = is_synced.then(|| board.look().group());
         if is_synced && group != learned {
-            // The voters' addresses come in the headers of an answer, and those of the watch may be
-            // old.
+            // The voters' addresses come in response headers, and the watch's headers may be
+            // outdated.
             let confirmed = board.look().status.stale;
             let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
             let asking = session.call(async |mut client| client.get_status(request.clone()).await);
             match timeout(ASK_WITHIN, Box::pin(asking)).await {
-                // The watched server is cut off, and another one has a majority.
+                // The watched server is partitioned, and another server has quorum.
                 Ok(Ok(_)) if confirmed => return Ok(()),
                 Ok(Ok(_)) => {
                     fleet.learn(&session);
@@ -217,41 +218,42 @@ async fn follow_events(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
 }
 
 impl Records {
-    /// The machine with that id, or the only one whose id starts so.
+    /// Returns the machine whose ID equals `start`, or the only one whose ID has that prefix.
     pub(super) fn machine(&self, start: &str) -> Option<&Node> {
         let from = (Bound::Included(start), Bound::Unbounded);
         let mut all = self.nodes.range::<str, _>(from).take_while(|(id, _)| id.starts_with(start));
         all.next().filter(|(id, _)| *id == start || all.next().is_none()).map(|(_, node)| node)
     }
 
-    /// Whether no majority of the servers confirms the records now.
+    /// Checks whether the records may be stale because no quorum currently confirms them.
     pub(super) fn is_old(&self) -> bool {
         self.silent.is_some() || self.status.stale
     }
 
-    /// The events of a machine, the latest first.
+    /// Returns the events of a machine, newest first.
     pub(super) fn events_of(&self, node: &Node) -> impl Iterator<Item = &Event> {
         self.events.iter().rev().filter(|event| event.node_id == node.id)
     }
 
-    /// The tokens that can still be used.
+    /// Returns the tokens that can still be used.
     pub(super) fn live_tokens(&self) -> Vec<&Token> {
         let is_over = |token: &&Token| {
             matches!(token.state(), TokenState::Spent | TokenState::Expired | TokenState::Revoked | TokenState::Deleted)
         };
         let mut live: Vec<&Token> = self.tokens.values().filter(|token| !is_over(token)).collect();
-        // Bootstrap tokens, which have no uses, come last: there is one for each node that joins.
+        // Sort bootstrap tokens (`uses == 0`) last, because there is one for every joining node.
         live.sort_by_key(|token| token.uses == 0);
         live
     }
 
-    /// Differs when a context may have something to learn of the servers.
+    /// Returns a summary of the server membership. A change in it means that the context's server
+    /// list may need updating.
     fn group(&self) -> (bool, Vec<(String, Vec<String>)>) {
         let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.operator_urls.clone()));
         (self.status.stale, servers.collect())
     }
 
-    /// Whether all is well, and what needs a person. It looks at every machine.
+    /// Computes the fleet's overall health and its problems. Scans every machine.
     pub(super) fn verdict(&self) -> Verdict {
         Verdict::of(&Known {
             nodes: self.nodes.values().collect(),
@@ -267,13 +269,13 @@ impl Records {
         })
     }
 
-    /// A warning that the records may be stale, and the last error. The text is stable while
-    /// nothing changes, so that a screen reader reads it once.
+    /// Returns a warning and the last error if the records may be stale. The text is stable while
+    /// nothing changes, so that a screen reader announces it only once.
     pub(super) fn doubt(&self) -> Option<(String, &str)> {
         match &self.silent {
             Some((since, why)) => {
                 let since = since.strftime("%F %T UTC");
-                // The last server may have answered for a while without a majority.
+                // The last server may have kept responding for a while without quorum.
                 let confirmed = self.confirmed.filter(|_| self.status.stale);
                 let from = confirmed.map_or_else(|| "then".to_owned(), |at| at.strftime("%F %T UTC").to_string());
                 let words = match self.is_refused {
@@ -291,8 +293,8 @@ impl Records {
         }
     }
 
-    /// The operator's role. Until a server has reported it, all actions are offered, and the server
-    /// refuses forbidden ones.
+    /// Returns the user's role. Until a server has reported it, all actions are offered, and the
+    /// server rejects forbidden ones.
     pub(super) fn role(&self) -> Role {
         match self.status.role() {
             OperatorRole::Look => Role::Look,

@@ -1,4 +1,4 @@
-//! What an operator can choose from on the pages.
+//! The options and actions that the pages offer to a user.
 
 use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Node, node_maintenance::Step};
@@ -12,13 +12,14 @@ use crate::command::{self, Known, NodeAction};
 use crate::console::plain;
 use crate::show;
 
-/// At most so many unknown machines are offered together. The others follow when these are in.
+/// Maximum number of unrecognized machines offered for bulk approval. The rest appear after these
+/// are approved.
 const STRANGERS_MAX: usize = 200;
 
-/// An option: its label and its value. An empty value means that nothing is chosen yet.
+/// A select option, as label and value. An empty value means that nothing is selected yet.
 pub(super) type Choice = (String, String);
 
-/// Puts an empty option first if there are several, so that the operator has to choose.
+/// Prepends an empty option if there are several, so that the user must choose explicitly.
 fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
     if answers.len() > 1 {
         answers.insert(0, ("…".to_owned(), String::new()));
@@ -26,13 +27,13 @@ fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
     answers
 }
 
-/// The role needed to approve or unlock such a node. Control planes need more, because they get the
-/// cluster's keys.
+/// Returns the role required to approve or unlock a node of this role. Control planes require an
+/// administrator, because they receive the cluster's keys.
 pub(super) fn role_to_admit(role_of_node: &str) -> Role {
     if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Administer } else { Role::Approve }
 }
 
-/// Whether to offer that operator to let this machine in.
+/// Checks whether `node` is pending approval and a user with `role` may approve it.
 pub(super) fn may_approve(node: &Node, role: Role) -> bool {
     node.phase() == Phase::PendingApproval && role >= role_to_admit(&node.role)
 }
@@ -48,23 +49,23 @@ fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
     pools
 }
 
-/// Every pool, as `CLUSTER/POOL`.
+/// Returns every pool as a `CLUSTER/POOL` option.
 pub(super) fn pools(records: &Records) -> Vec<Choice> {
     to_choose(all_pools(records, Role::Administer))
 }
 
-/// The pools of workers, as `CLUSTER/POOL`.
+/// Returns the worker pools as `CLUSTER/POOL` options.
 pub(super) fn worker_pools(records: &Records) -> Vec<Choice> {
     to_choose(all_pools(records, Role::Approve))
 }
 
-/// Every cluster.
+/// Returns every cluster as an option.
 pub(super) fn clusters(records: &Records) -> Vec<Choice> {
     let names = records.clusters.values().map(show::cluster_name);
     to_choose(names.map(|name| (name.clone(), name)).collect())
 }
 
-/// Where a machine that waits can go: a pool that was suggested for it stands first.
+/// Returns the pools that a pending machine can be approved into, with the suggested pool first.
 pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Choice> {
     if node.pool.is_empty() {
         return to_choose(all_pools(records, role));
@@ -76,24 +77,26 @@ pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Choice> 
     places
 }
 
-/// The name that a question offers for a waiting machine. Empty: the fleet chooses.
+/// Returns the name to prefill in a pending machine's approval form. If it is empty, the fleet
+/// chooses the name.
 pub(super) fn offered_name(node: &Node) -> String {
     let offer = node.offer.as_ref().filter(|_| node.suggested_name.is_empty() && !node.has_twin);
     plain(offer.map_or(&node.returns_as, |offer| &offer.name))
 }
 
-/// What an empty name stands for.
+/// Returns the placeholder text that explains what an empty name field means.
 pub(super) fn name_hint(node: &Node) -> String {
     plain(if node.suggested_name.is_empty() { "as its pool names nodes" } else { &node.suggested_name })
 }
 
-/// Why no name is offered, or what to think of before it is given.
+/// Returns the server's note on the offered name: why there is none, or what to consider before
+/// using it.
 pub(super) fn name_note(node: &Node) -> Option<String> {
     node.offer.as_ref().filter(|offer| !offer.note.is_empty()).map(|offer| plain(&offer.note))
 }
 
-/// The options for a machine with the same hardware as an existing node. For a returning worker,
-/// the first is preselected.
+/// Returns the options for a machine with the same hardware identifiers as an existing node. For a
+/// returning worker, the first is preselected.
 pub(super) fn twins(node: &Node) -> Vec<Choice> {
     let answers = if node.undo_as.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
@@ -104,7 +107,8 @@ pub(super) fn twins(node: &Node) -> Vec<Choice> {
     if node.returns_as.is_empty() { to_choose(answers) } else { answers }
 }
 
-/// What can be decided about a machine as it is, besides letting it in and removing it.
+/// Returns the actions that `role` may apply to a machine in its current state, other than approval
+/// and removal.
 pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
     let mut operations = match node.phase() {
         Phase::PendingApproval => vec![NodeAction::Deny],
@@ -126,8 +130,8 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
     operations
 }
 
-/// The waiting machines that the fleet recognises. Those that this role may not approve are left
-/// out.
+/// Returns the pending machines that the fleet recognizes. Machines that `role` may not approve are
+/// marked as left out.
 pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
     let mut all = command::known(records.nodes.values(), &specs, None);
@@ -137,8 +141,9 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
     all
 }
 
-/// The waiting machines that the fleet does not know and that can be let in together, by name. A
-/// control plane, a machine like another one, or one that was removed needs a question of its own.
+/// Returns the unrecognized pending machines that can be approved in bulk, sorted by name. Control
+/// planes, machines with duplicate hardware identifiers and removed machines must be approved
+/// individually.
 pub(super) fn strangers(records: &Records, role: Role) -> Vec<&Node> {
     let is_plain = |node: &&Node| {
         let is_known = [&node.suggested_name, &node.returns_as, &node.undo_as].iter().any(|name| !name.is_empty());
@@ -150,7 +155,7 @@ pub(super) fn strangers(records: &Records, role: Role) -> Vec<&Node> {
     all
 }
 
-/// What a decision does, and how it is taken back.
+/// Returns the confirmation text for an action: its effect and how to undo it.
 pub(super) fn consequence(operation: NodeAction, node: &Node) -> &'static str {
     match operation {
         NodeAction::Deny => "It is not let in. An administrator can take that back: the machine then asks again.",
@@ -183,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_administrator_is_offered_to_let_in_or_unlock_a_control_plane() {
+    fn only_administrator_can_approve_or_unlock_control_plane() {
         let board = Board::default();
         let pools =
             vec![Pool::new("cp", muster_cluster::Role::ControlPlane), Pool::new("w", muster_cluster::Role::Worker)];
@@ -210,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_offers_the_host_name_unless_the_machine_has_a_name_already() {
+    fn form_offers_host_name_unless_machine_is_named() {
         let offer = Some(muster_proto::admin::v1::NameOffer { name: "a1".into(), ..Default::default() });
         let new = Node { offer, ..mk_node(1, "PendingApproval") };
         let back = Node { has_twin: true, returns_as: "w-1".into(), ..new.clone() };
@@ -219,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_removed_machine_somebody_must_say_whether_its_removal_is_undone() {
+    fn removed_machine_requires_explicit_undo_choice() {
         let removed = Node { undo_as: "w-1".into(), ..mk_node(1, "PendingApproval") };
         assert_eq!(meanings(twins(&removed)), ["", "undo", "anew"]);
     }

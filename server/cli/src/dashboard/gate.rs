@@ -1,5 +1,5 @@
-//! Access control for the pages. The rules are the same wherever the pages are served. A request
-//! without a session cookie gets the sign-in page, and cross-site requests change nothing.
+//! Access control for the web dashboard, wherever it is served. Requests without a session cookie
+//! are redirected to the sign-in page, and cross-site requests cannot change anything.
 
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -10,89 +10,92 @@ use tokio_util::sync::CancellationToken;
 use super::actions::Actions;
 use super::board::Board;
 
-/// The Content Security Policy: pages may load, run and send to nothing but their own origin.
+/// The Content Security Policy, which restricts scripts, styles, connections and forms to the
+/// page's own origin.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; \
                       base-uri 'none'; frame-ancestors 'none'";
 
-/// The origin at which pages are served, and its cookie.
+/// The origin and session cookie settings of a web dashboard.
 #[derive(Clone, Debug)]
 pub struct Site {
     /// `http://` or `https://`.
     pub scheme: &'static str,
-    /// Its own `HOST:PORT` values. If empty, any host that its certificate is trusted for.
+    /// The accepted `Host` header values, as `HOST:PORT`. If empty, any host name that the TLS
+    /// certificate is trusted for is accepted.
     pub hosts: Vec<String>,
-    /// The name of its cookie.
+    /// The name of the session cookie.
     pub cookie: String,
-    /// The cookie's attributes, from the first semicolon on.
+    /// The cookie's attributes, starting with the first semicolon.
     pub attributes: String,
-    /// The command that prints a sign-in link for it.
+    /// The command that prints a sign-in link for this site.
     pub command: &'static str,
 }
 
-/// What an operator may do. Each role includes the rights of those before it.
+/// A user's role. Each role includes the permissions of the preceding ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     /// May read and watch.
     Look,
-    /// May also let machines in, and decide about them.
+    /// May also approve, deny and otherwise manage machines.
     Approve,
     /// May do everything.
     Administer,
 }
 
-/// The signed-in operator, on pages that a server serves to several operators.
+/// The signed-in user of a dashboard that a server serves to several users.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operator {
-    /// The name that the fleet knows.
+    /// The user's name in the fleet.
     pub name: String,
-    /// Buttons for what this role may not do are not shown.
+    /// The user's role. Buttons for actions that it does not permit are hidden.
     pub role: Role,
 }
 
-/// Somebody who has signed in.
+/// A signed-in browser session.
 #[derive(Clone)]
 pub struct Viewer {
     /// The records that the pages show.
     pub board: Board,
-    /// Runs the actions of buttons, with this operator's rights.
+    /// The handle for running actions with this user's permissions.
     pub actions: Actions,
-    /// `None` for `muster dashboard --web`: only the fleet knows who started that command.
+    /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
+    /// by the client certificate.
     pub operator: Option<Operator>,
-    /// Cancelled when this browser is signed out. Its open pages then get no more updates.
+    /// Cancelled when this browser is signed out, which stops updates to its open pages.
     pub over: CancellationToken,
 }
 
-/// Why a sign-in code was refused.
+/// The reason why a sign-in code was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotIn {
-    /// The code does not exist, was used before, or has expired.
+    /// The code does not exist, was already used, or has expired.
     #[error("This link was used before, or it has run out.")]
     Unknown,
-    /// Too many wrong codes came from that network: somebody may be guessing.
+    /// Too many invalid codes came from the client's network, which suggests guessing.
     #[error("Too many wrong codes came from your network. Try again in a minute.")]
     TooMany,
 }
 
-/// Decides who has signed in.
+/// Authenticates the browser sessions of a web dashboard.
 pub trait Gate: Clone + Send + Sync + 'static {
-    /// Where the pages are.
+    /// Returns the dashboard's origin and cookie settings.
     fn site(&self) -> &Site;
 
     /// Exchanges a one-time code for a session cookie. `request` holds the request's extensions.
     ///
     /// # Errors
-    /// [`NotIn`].
+    /// Returns [`NotIn`] if the code is invalid or the client is rate-limited.
     fn redeem(&self, code: &str, request: &Extensions) -> Result<String, NotIn>;
 
-    /// The viewer of that cookie, or `None` if the cookie is unknown or was signed out.
+    /// Returns the session for `cookie`, or `None` if the cookie is unknown or was signed out.
     fn viewer(&self, cookie: &str) -> Option<Viewer>;
 
-    /// Signs out whoever has that cookie.
+    /// Signs out the session identified by `cookie`.
     fn sign_out(&self, cookie: &str);
 }
 
 impl Site {
-    /// The `Set-Cookie` value. An empty `value` deletes the cookie.
+    /// Builds the `Set-Cookie` header value. An empty `value` deletes the cookie.
     pub(super) fn set(&self, value: &str) -> Option<HeaderValue> {
         let life = if value.is_empty() { "; Max-Age=0" } else { "" };
         HeaderValue::from_str(&format!("{}={value}{}{life}", self.cookie, self.attributes)).ok()
@@ -104,19 +107,19 @@ impl Site {
         pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)
     }
 
-    /// Whether the request is for this host and, unless it is a GET, comes from this origin.
+    /// Checks that the request is for this host and, unless it is a GET, comes from this origin.
     fn is_own(&self, request: &Request) -> bool {
         let of = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
         let Some(host) = of(header::HOST) else { return false };
-        // Against DNS rebinding: somebody else's name can be made to resolve to this host.
+        // Prevent DNS rebinding: an attacker's domain can be made to resolve to this host.
         let is_host = self.hosts.is_empty() || self.hosts.iter().any(|own| own == host);
         let is_own_page = |origin: &str| origin.strip_prefix(self.scheme) == Some(host);
         is_host && (request.method() == Method::GET || of(header::ORIGIN).is_some_and(is_own_page))
     }
 }
 
-/// Lets signed-in requests through and redirects the others to the sign-in page. Tells browsers not
-/// to cache any page.
+/// Passes signed-in requests through and redirects the others to the sign-in page. Adds security
+/// headers and disables caching.
 pub(super) async fn check<G: Gate>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
     let site = gate.site();
     let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());

@@ -1,4 +1,4 @@
-//! Counts, groups and estimates about machines. The pages and the terminal only draw them.
+//! Counts, groups and estimates for machines, shared by the web and terminal dashboards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,15 +14,15 @@ use crate::console::{age_since, plain, span};
 use crate::show;
 use crate::verdict::{MachineState, Severity, Verdict, away_reason};
 
-/// This many equal machines of a pool, or more, are shown as one row.
+/// Minimum number of machines in the same pool and state that are collapsed into one row.
 const EQUAL_MIN: usize = 8;
 
-/// How long ago that was, as kubectl writes it.
+/// Formats the time since `unix_s` as a kubectl-style age.
 pub(super) fn age(unix_s: i64) -> String {
     age_since(unix_s, now())
 }
 
-/// A span of milliseconds, as kubectl writes ages.
+/// Formats a duration in milliseconds as a kubectl-style age.
 pub(super) fn for_ms(ms: u64) -> String {
     span(ms / 1000)
 }
@@ -31,16 +31,16 @@ pub(super) fn now_ms() -> u64 {
     now().as_millisecond().try_into().unwrap_or(0)
 }
 
-/// What a phase means to the operator. Tables are in this order.
+/// The display category of a machine's state. Tables are sorted in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
-    /// It waits for a person to decide.
+    /// Waiting for a user's decision.
     Ask,
-    /// Something went wrong, or somebody has stopped it: it waits for a person, too.
+    /// Failed or stopped, and needs a user's attention.
     Bad,
-    /// It is on its way to Ready and needs nobody.
+    /// Progressing towards Ready without intervention.
     Moving,
-    /// It is Ready.
+    /// Ready.
     Good,
 }
 
@@ -54,7 +54,8 @@ impl Kind {
         }
     }
 
-    /// As its phase says, unless it is away, in trouble or in maintenance.
+    /// Returns a node's category, based on its phase unless it is disconnected, unhealthy or in
+    /// maintenance.
     pub(super) fn of_node(node: &Node) -> Self {
         match show::step(node) {
             _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => Self::Bad,
@@ -64,7 +65,7 @@ impl Kind {
         }
     }
 
-    /// The colour of a problem, or of the sentence. `None`: all is well.
+    /// Returns the category used to colour a problem or the health summary. `None` means healthy.
     pub(super) fn of_severity(severity: Option<Severity>) -> Self {
         match severity {
             Some(Severity::Broken) => Self::Bad,
@@ -73,7 +74,8 @@ impl Kind {
         }
     }
 
-    /// A sign that stands beside the phase, for people who can't tell the colours apart.
+    /// Returns the symbol shown beside the phase, so that the display does not rely on colour
+    /// alone.
     pub(super) fn mark(self) -> &'static str {
         match self {
             Self::Ask => "?",
@@ -84,15 +86,15 @@ impl Kind {
     }
 }
 
-/// What people call a machine: its node's name, else the host name that it claims.
+/// Returns a machine's display name: its node name, else its reported host name, else its ID.
 pub(super) fn called(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| facts.hostname.as_str()).unwrap_or_default();
     let name = [node.name.as_str(), host, &node.id].into_iter().find(|name| !name.is_empty());
     plain(name.unwrap_or_default())
 }
 
-/// A name of at most `letters` characters. It is cut in the middle, because the names of a rack
-/// differ at their end.
+/// Shortens a name to at most `letters` characters. The middle is cut, because names within a rack
+/// differ at the end.
 pub(super) fn shortened(name: &str, letters: usize) -> String {
     let all = name.chars().count();
     if all <= letters {
@@ -103,13 +105,13 @@ pub(super) fn shortened(name: &str, letters: usize) -> String {
     name.chars().take(start).chain(['…']).chain(end).collect()
 }
 
-/// When it went away, or else when it entered its phase, in Unix seconds.
+/// Returns when the node disconnected, or else when it entered its phase, in Unix seconds.
 pub(super) fn since(node: &Node) -> i64 {
     let away = node.away.as_ref().and_then(|away| away.since.as_ref());
     away.or(node.phase_since.as_ref()).or(node.created.as_ref()).map_or(0, |at| at.seconds)
 }
 
-/// What the fleet knows of who it is, line by line.
+/// Returns the node's identity as recorded by the fleet, as label-value rows.
 pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
     printable([
         ("Key", node.key_fingerprint.clone()),
@@ -121,37 +123,37 @@ pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
     ])
 }
 
-/// The heading above [`claims`].
+/// The heading shown above [`claims`].
 pub(super) const CLAIMS: &str = "What the machine says of itself";
 
-/// Its facts, then its preflight report, line by line.
+/// Returns the node's self-reported facts, preflight report and certificates, as label-value rows.
 pub(super) fn claims(node: &Node) -> Vec<(&'static str, String)> {
     let facts = node.facts.iter().flat_map(|facts| facts.rows());
     let preflight = node.preflight.iter().flat_map(|report| report.rows());
     printable(facts.chain(preflight).chain(crate::show::certificate_rows(node)))
 }
 
-/// The rows that have a value, with control characters and invisible ones written out.
+/// Drops rows with an empty value, and escapes control and invisible characters in the rest.
 pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) -> Vec<(&'static str, String)> {
     rows.into_iter().filter(|(_, value)| !value.trim().is_empty()).map(|(name, value)| (name, plain(&value))).collect()
 }
 
-/// Why a machine is away, or else why it is in its phase.
+/// Returns why a machine is disconnected, or else why it is in its current phase.
 pub(super) fn waits_for(node: &Node) -> String {
     plain(away_reason(node).unwrap_or(show::phase_reason(node)))
 }
 
-/// Who holds a permit, since when, and who waits for it.
+/// Describes a permit: its holder, how long it has been held, and the waiting nodes.
 pub(super) fn permit(records: &Records, permit: &Permit) -> String {
     let Permit { cluster, kind, holder, holder_name, since, waiting, .. } = permit;
-    // The first control plane keeps this permit for ever, so that no other one gets it.
+    // The first control plane holds the `init` permit permanently, so that no other node gets it.
     let is_done =
         kind == "init" && records.clusters.values().any(|it| it.initialised && show::cluster_name(it) == *cluster);
     let holder = match holder_name.as_str() {
         "" if is_done => "done".to_owned(),
         name if is_done => format!("done by {name}"),
         _ if holder.is_empty() => "free".to_owned(),
-        // The holder was removed, and so was its record.
+        // The holder's node record has been removed.
         "" => format!("{holder}, which was removed"),
         name => format!("{name} for {}", age(since.as_ref().map_or(0, |at| at.seconds))),
     };
@@ -159,8 +161,8 @@ pub(super) fn permit(records: &Records, permit: &Permit) -> String {
     plain(&format!("{cluster}, {kind}: {holder}{then}"))
 }
 
-/// The certificates, those first that end first: name, "in 9 years", and whether that is within a
-/// month.
+/// Returns the certificates, soonest expiry first, as name, time left (such as "in 9 years") and
+/// whether that is under 30 days.
 pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
     const DAY: i64 = 24 * 3600;
     let left = |at: &muster_proto::Timestamp| at.seconds.saturating_sub(now().as_second());
@@ -178,15 +180,15 @@ pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
     all.into_iter().map(|(left, name)| (plain(name), words(left), left < 30 * DAY)).collect()
 }
 
-/// What a token is for: its cluster, and the pool and the node if it is for one.
+/// Formats a token's scope: its cluster and, if set, its pool and node.
 pub(super) fn token_place(token: &Token) -> String {
     let Token { cluster, pool, node_name, .. } = token;
     let slash = if pool.is_empty() { "" } else { "/" };
     plain(format!("{cluster}{slash}{pool} {node_name}").trim_end())
 }
 
-/// How many machines of a role a cluster should have: the number in its file, or the number
-/// admitted if that is higher.
+/// Returns how many machines of `role` a cluster should have: the number in its file, or the number
+/// approved if that is higher.
 pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
     let name = show::cluster_name(cluster);
     let is_one =
@@ -194,8 +196,8 @@ pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u
     wanted.max(records.nodes.values().filter(is_one).count().try_into().unwrap_or(u32::MAX))
 }
 
-/// Estimates when the joining machines will be ready, from the pace of the last ones. Machines that
-/// wait for a person get no estimate.
+/// Summarizes a cluster's activity, with an estimate of when its joining machines will be ready.
+/// Machines that need a user's attention get no estimate.
 pub(super) fn outlook(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
@@ -227,7 +229,7 @@ pub(super) fn outlook(records: &Records, verdict: &Verdict, cluster: &Cluster) -
     if words.is_empty() { "Nothing is under way.".to_owned() } else { words.join("; ") }
 }
 
-/// Tells the machines that wait for a person.
+/// Returns a predicate that matches machines that need a user's attention.
 fn needs_person(verdict: &Verdict) -> impl Fn(&Node) -> bool {
     let named: BTreeSet<&String> = verdict.needs().flat_map(|problem| &problem.nodes).collect();
     move |node| verdict.state(node) == MachineState::NeedsPerson || named.contains(&node.id)
@@ -250,19 +252,19 @@ pub(super) struct Search {
     pub(super) phase: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) cluster: String,
-    /// Exactly that rack. Its machines are shown one by one.
+    /// Exact rack name. Matching machines are listed individually.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) rack: Option<String>,
-    /// Exactly that pool. Its machines are shown one by one.
+    /// Exact pool name. Matching machines are listed individually.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) pool: Option<String>,
-    /// Exactly what [`waits_for`] says.
+    /// Exact text returned by [`waits_for`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) waits_for: Option<String>,
 }
 
 impl Search {
-    /// A search for exactly the machines that share a row with `node`.
+    /// Creates a filter that matches exactly the machines that share a row with `node`.
     pub(super) fn equal_to(node: &Node) -> Self {
         let Node { cluster, pool, .. } = node;
         Self {
@@ -275,12 +277,12 @@ impl Search {
         }
     }
 
-    /// Drops the restriction to one row of equal machines.
+    /// Removes the restriction to one collapsed row.
     pub(super) fn leave_row(&mut self) {
         (self.pool, self.waits_for) = (None, None);
     }
 
-    /// The machines that it finds.
+    /// Returns the machines that match this filter.
     fn found<'a>(&self, records: &'a Records) -> impl Iterator<Item = &'a Node> {
         let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
         let racks = self.rack.as_ref().map(|_| Racks::of(records));
@@ -295,7 +297,7 @@ impl Search {
     }
 }
 
-/// Whether a lower-case word occurs in a machine's data.
+/// Checks whether the lower-case `word` occurs in a machine's name, ID, pool or facts.
 fn has(node: &Node, word: &str) -> bool {
     let has = |text: &str| text.to_lowercase().contains(word);
     has(&node.name)
@@ -307,12 +309,14 @@ fn has(node: &Node, word: &str) -> bool {
         })
 }
 
-/// One row of a table: one machine, or the machines of a pool that are in the same state.
+/// A table row: one machine, or several machines of a pool that are in the same state.
 pub(super) type Row<'a> = Vec<&'a Node>;
 
-/// The rows that a search finds, each with the title of its section. First come the machines that
-/// wait for a person, one per row and longest wait first; then the joining ones; then the ready
-/// ones. Equal machines share a row, unless the search has a text, a pool or a rack.
+/// Returns the rows that match `search`, each with its section title.
+///
+/// Machines that need attention come first, one per row and longest wait first, then joining
+/// machines, then ready ones. Machines in the same state share a row, unless the search has a text,
+/// pool or rack.
 pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search) -> Vec<(&'static str, Row<'a>)> {
     let needs_person = needs_person(verdict);
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node));

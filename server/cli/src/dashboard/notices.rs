@@ -1,5 +1,5 @@
-//! The results of actions, kept for the page that the browser is sent to afterwards. So no page is
-//! the answer to a form, and loading a page again repeats nothing.
+//! Stores action results for the page that the browser is redirected to (Post/Redirect/Get), so
+//! that reloading a page never repeats an action.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use super::actions::ActionOutcome;
 use crate::client::request_id;
 
-/// How many results are kept for one browser. People act one thing at a time.
+/// Number of results kept per browser session.
 const KEPT: usize = 16;
-/// After this time a result is not shown any more, nor its offer to take the action back.
+/// How long a result and its undo button remain available.
 const SHOWN_FOR: Duration = Duration::from_secs(10 * 60);
-/// A secret waits no longer for the page that shows it.
+/// How long a result that contains a secret remains available.
 const SECRET_FOR: Duration = Duration::from_secs(60);
 
 /// The result of an action.
@@ -22,12 +22,12 @@ pub(super) struct Notice {
     pub(super) outcome: ActionOutcome,
 }
 
-/// The latest results of one browser, each with its id and time. Cheap to clone.
+/// The latest results of one browser session, each with its ID and creation time. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Notices(Arc<Mutex<VecDeque<(String, Instant, Notice)>>>);
 
 impl Notices {
-    /// Keeps a result, and returns its id.
+    /// Stores a result and returns its ID.
     pub(super) fn keep(&self, notice: Notice) -> String {
         let (id, mut all) = (request_id(), self.0.lock().unwrap_or_else(PoisonError::into_inner));
         all.truncate(KEPT - 1);
@@ -35,7 +35,8 @@ impl Notices {
         id
     }
 
-    /// The result with that id. Only the first call gets its secret; later ones get an empty one.
+    /// Returns the result with this ID. Only the first call gets its secret; later calls get an
+    /// empty one.
     pub(super) fn show(&self, id: &str) -> Option<Notice> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|(_, at, notice)| {

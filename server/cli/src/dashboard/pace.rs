@@ -1,27 +1,29 @@
-//! How long the machines that are joining will still take.
+//! Estimates how long the joining machines will take to become Ready.
 
 use std::cmp::Reverse;
 
 use muster_cluster::Role;
 use muster_proto::admin::v1::Node;
 
-/// A machine that became Ready longer ago than this says nothing about the present pace.
+/// Machines that became Ready longer ago than this are ignored.
 const FORGOTTEN_MS: u64 = 15 * 60 * 1000;
-/// The pace is that of the later half of the machines that became Ready within this time.
+/// The join rate is measured over the later half of the machines that became Ready within this
+/// window.
 const RECENT_MS: u64 = 20 * 1000;
-/// But it is measured on at least so many, and not estimated from fewer.
+/// Minimum number of Ready machines needed for an estimate.
 const SAMPLE_MIN: usize = 3;
-/// The time that one machine needs is measured on at most so many.
+/// Maximum number of machines sampled for the per-machine join time.
 const SAMPLE_MAX: usize = 9;
 
-/// Milliseconds until all of `joining` are Ready, at the Unix time `now` in milliseconds. `None` if
-/// too few machines have become Ready lately.
+/// Estimates the milliseconds until all of `joining` are Ready. `now` is in Unix milliseconds.
+/// Returns `None` if too few machines have become Ready recently.
 ///
-/// It is the longer of two times. While machines queue, their rate decides. At the end, when the
-/// last ones run side by side, the time that one machine needs decides.
+/// The result is the larger of two estimates. While machines are queued, the join rate dominates.
+/// At the end, when the last machines join in parallel, the per-machine join time dominates.
 pub(super) fn time_left(joining: &[&Node], ready: &[&Node], now: u64) -> Option<u64> {
     let mut ready: Vec<(u64, &Node)> = ready.iter().map(|node| (entered(node), *node)).collect();
-    // Machines that were done before these began, or that have another role, had another pace.
+    // Ignore machines that finished before these started or that have another role, because their
+    // rate was different.
     let began = joining.iter().filter_map(|node| node.timeline.first()).map(|time| time.entered_unix_ms).min()?;
     let is_worker = |node: &Node| node.role != Role::ControlPlane.word();
     let workers_join = joining.iter().any(|node| is_worker(node));
@@ -35,12 +37,13 @@ pub(super) fn time_left(joining: &[&Node], ready: &[&Node], now: u64) -> Option<
     Some(joining.iter().filter_map(|node| own_time_left(node, sample, now)).fold(by_rate, u64::max))
 }
 
-/// When it entered its present phase.
+/// Returns when the node entered its current phase, in Unix milliseconds.
 fn entered(node: &Node) -> u64 {
     node.timeline.last().map_or(0, |time| time.entered_unix_ms)
 }
 
-/// The median time that `sample` took from this machine's phase to Ready, less what it has spent.
+/// Returns the median time that `sample` took from this machine's phase to Ready, minus the time
+/// already spent in that phase.
 fn own_time_left(node: &Node, sample: &[(u64, &Node)], now: u64) -> Option<u64> {
     let took = |(ready_at, other): &(u64, &Node)| {
         let same = other.timeline.iter().rfind(|time| time.phase == node.phase)?;
@@ -58,8 +61,8 @@ mod tests {
 
     use super::*;
 
-    /// The estimate in seconds at `now`, of machines that begin to join and are Ready at these
-    /// seconds. Until it begins, a machine waits.
+    /// Returns the estimate in seconds at `now`. Each machine is given as the seconds at which it
+    /// starts joining and becomes Ready.
     fn estimate(machines: &[(u64, u64)], now: u64) -> Option<u64> {
         let node = |(begins, ends): &(u64, u64)| {
             let phases = [(Phase::WaitingForInit, 0), (Phase::Joining, *begins), (Phase::Ready, *ends)];
@@ -77,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn control_planes_that_were_ready_minutes_earlier_do_not_spoil_the_last_minute() {
+    fn earlier_control_planes_do_not_skew_estimate() {
         let workers = (0..2000).map(|number| (280 + number / 10, 300 + number / 10));
         let machines: Vec<(u64, u64)> = [(0, 20), (20, 40), (40, 60)].into_iter().chain(workers).collect();
         for now in [310, 400, 440, 460, 480, 490, 498] {
@@ -87,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_machine_takes_as_long_as_the_others_took() {
+    fn late_machine_estimate_uses_join_time_of_others() {
         let machines: Vec<(u64, u64)> =
             (0..39).map(|number| (number / 8, 60 + number / 8)).chain([(55, 115)]).collect();
         assert_eq!([65, 75].map(|now| estimate(&machines, now)), [Some(50), Some(40)]);

@@ -1,5 +1,5 @@
-//! The pages, rendered on the server. They work without scripts; a small script only reloads them
-//! when something has changed.
+//! Server-rendered dashboard pages. They work without scripts; a small script only refreshes them
+//! when something changes.
 //!
 //! Text from machines and servers is untrusted: maud escapes it, and `plain` makes control
 //! characters visible.
@@ -43,27 +43,27 @@ use crate::verdict::Verdict;
 use parts::page;
 pub(super) use tiles::Sent;
 
-/// The least time between two change notifications to a page. Nobody would see faster updates.
+/// Minimum interval between change notifications to a page.
 const PACE: Duration = Duration::from_millis(500);
-/// A page is notified after this time at the latest, so that it can tell quiet from a lost
-/// connection. `page.js` counts on it.
+/// Maximum wait for a change before a heartbeat is sent, so that a page can distinguish an idle
+/// fleet from a lost connection. `page.js` relies on it.
 const BEAT: Duration = Duration::from_millis(1500);
-/// The largest sign-in form in bytes. Anybody may send that form, and it holds only a code.
+/// Maximum size of the sign-in form in bytes. The form is unauthenticated and holds only a code.
 pub const SIGN_IN_BYTES_MAX: usize = 1024;
 
 /// How long a machine's page waits for the log. The rest of the page needs no server.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
 
-/// The request of somebody who has signed in for a page.
+/// A page request from a signed-in user.
 struct Visit {
     viewer: Viewer,
-    /// The page's path and query, without the id of a notice.
+    /// The page's path and query, without the notice ID.
     here: String,
-    /// The result of the action that led here.
+    /// The result of the action that redirected here.
     notice: Option<Notice>,
-    /// Whether the page is open already, and asks for itself again.
+    /// Whether this is a refresh of a page that is already open.
     is_open: bool,
-    /// The name of the picture of tiles that it has.
+    /// The name of the tile set that the open page already has.
     picture: String,
 }
 
@@ -81,7 +81,7 @@ impl<S: Sync> FromRequestParts<S> for Visit {
     }
 }
 
-/// What a viewer sees. It holds a lock, so do not keep it across an await.
+/// The data needed to render a page. Holds a lock, so do not keep it across an `.await`.
 struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
     verdict: Verdict,
@@ -99,12 +99,12 @@ impl Visit {
 }
 
 impl View<'_> {
-    /// The role of the signed-in operator, or else of the operator who started the command.
+    /// Returns the role of the signed-in user, or else of the user who started the command.
     fn role(&self) -> Role {
         self.operator.map_or_else(|| self.records.role(), |operator| operator.role)
     }
 
-    /// Whether to offer actions that need that role.
+    /// Checks whether the user has at least `role`.
     fn may(&self, role: Role) -> bool {
         self.role() >= role
     }
@@ -118,7 +118,7 @@ impl Deref for View<'_> {
     }
 }
 
-/// The pages, behind the given gate.
+/// Builds the router for the dashboard pages, with access controlled by `gate`.
 pub fn router<G: Gate>(gate: G) -> Router {
     Router::new()
         .route("/", get(async |it: Visit, Query(asked)| fleet::page(&it.view(), &asked)))
@@ -157,7 +157,8 @@ async fn ask_to_sign_in<G: Gate>(State(gate): State<G>, Query(Code { code }): Qu
     sign_in_page(&gate, &code, None)
 }
 
-/// Signing in takes a button press, because some programs open links before a person does.
+/// Renders the sign-in page. Signing in requires a button press, because some software prefetches
+/// links.
 fn sign_in_page<G: Gate>(gate: &G, code: &str, refused: Option<NotIn>) -> Markup {
     parts::bare(
         "Muster",
@@ -206,9 +207,9 @@ fn with_cookie<G: Gate>(gate: &G, value: &str, next: &str) -> Response {
 }
 
 async fn show_machine(it: Visit, Path(id): Path<String>) -> Response {
-    // A tile's link has only the start of an id.
+    // A tile's link may contain only an ID prefix.
     let id = it.view().machine(&id).filter(|_| id.len() >= tiles::SHORT_ID).map(|node| node.id.clone()).unwrap_or(id);
-    // A page that is already open keeps the log that it has.
+    // An open page keeps its log when it refreshes.
     let log = if it.is_open {
         Ok(ActionOutcome::default())
     } else {
@@ -236,8 +237,8 @@ async fn picture(it: Visit, Query(asked): Query<time::TimelineQuery>) -> Respons
     (headers, time::picture(&it.view(), &asked).into_string()).into_response()
 }
 
-/// A server-sent event for each change, at most two per second and at least one in two seconds,
-/// until the viewer is signed out.
+/// Streams server-sent change events until the user signs out: at most 2 per second and at least
+/// one every 2 s.
 async fn changes(Extension(it): Extension<Viewer>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let events = stream::unfold(it.board.watch(), async |mut changed| {
         tokio::time::sleep(PACE).await;

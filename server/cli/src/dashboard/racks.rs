@@ -1,10 +1,10 @@
-//! The fleet as a picture, before it is drawn: one tile for each machine, grouped by rack.
+//! The model of the tile view: one tile per machine, grouped by rack.
 //!
-//! A machine's rack is the label `rack` of its pool, or else the label that its agent gives. Its
-//! place in the rack is its label `unit`, or else its place in the cluster file or inventory, or
-//! else follows from its name. Machines without a rack are grouped by pool.
+//! A machine's rack is its pool's `rack` label, or else the label reported by its agent. Machines
+//! in a rack are ordered by their `unit` label, then by their position in the cluster file or
+//! inventory, then by name. Machines without a rack are grouped by pool.
 //!
-//! Absent on purpose: a rule for a tile's state. That is the verdict's.
+//! A tile's state is not determined here; it comes from the `verdict` module.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,13 @@ use crate::console::plain;
 use crate::show;
 use crate::verdict::{MachineState, Verdict};
 
-/// With more racks than this, their names leave no room for tiles, and pools are shown instead.
+/// With more racks than this, rack names leave no room for tiles, so machines are grouped by pool
+/// instead.
 const RACKS_MAX: usize = 120;
-/// Labels that say where in its rack a machine is. The first that it has counts.
+/// Labels that give a machine's position in its rack, in order of precedence.
 const PLACES: [&str; 3] = ["unit", "slot", "position"];
 
-/// All states with their words, in the order of a legend.
+/// All machine states with their labels, in legend order.
 pub(super) const STATES: [(MachineState, &str); 5] = [
     (MachineState::Ready, "ready"),
     (MachineState::Joining, "joining"),
@@ -31,36 +32,36 @@ pub(super) const STATES: [(MachineState, &str); 5] = [
     (MachineState::Denied, "denied"),
 ];
 
-/// One machine in the picture.
+/// One machine in the tile view.
 pub(super) struct Tile {
     pub(super) id: String,
-    /// Safe for a terminal.
+    /// The display name, escaped for terminal output.
     pub(super) name: String,
     pub(super) state: MachineState,
 }
 
-/// The machines of a rack or a pool, or those that are not let in. Never empty.
+/// The machines of a rack or pool, or the unapproved machines in one phase. Never empty.
 pub(super) struct Group {
-    /// Safe for a terminal.
+    /// The group's title, escaped for terminal output.
     pub(super) title: String,
-    /// Finds its machines in the table.
+    /// The filter that selects this group's machines in the table.
     pub(super) search: Search,
     pub(super) tiles: Vec<Tile>,
 }
 
-/// What a group is. The picture is in this order.
+/// The key by which machines are grouped. Groups are shown in this order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Home<'a> {
     Rack(&'a str),
-    /// Cluster and pool.
+    /// A pool, identified by cluster name and pool name.
     Pool(&'a str, &'a str),
-    /// What such a machine says of its rack is not believed yet.
+    /// Unapproved machines, whose self-reported rack is not trusted.
     NotLetIn(Phase),
 }
 
-/// What the cluster files say about where machines are.
+/// Rack assignments and node order from the cluster files.
 pub(super) struct Racks {
-    /// By cluster, then pool: its rack, and the position of each node that it names.
+    /// For each cluster and pool: the pool's rack and the position of each node that it lists.
     pools: BTreeMap<String, BTreeMap<String, PoolPlaces>>,
 }
 
@@ -80,13 +81,13 @@ impl Racks {
         self.pools.get(&node.cluster)?.get(&node.pool)
     }
 
-    /// The rack of a machine that was let in, if a label names one.
+    /// Returns the rack of an approved machine, if a label specifies one.
     pub(super) fn rack<'a>(&'a self, node: &'a Node) -> Option<&'a str> {
         let of_pool = self.pool(node).and_then(|(rack, _)| rack.as_deref());
         of_pool.or_else(|| label(&node.facts.as_ref()?.labels, "rack")).filter(|_| is_let_in(node))
     }
 
-    /// A key that sorts the machines of a group.
+    /// Returns the sort key of a machine within its group.
     fn place(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
         let unit = node.facts.as_ref().and_then(|facts| PLACES.iter().find_map(|key| label(&facts.labels, key)));
         let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).copied());
@@ -111,13 +112,15 @@ fn is_let_in(node: &Node) -> bool {
     !node.pool.is_empty() && !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)
 }
 
-/// The value of a label, which may have a prefix, as in `topology.example.org/rack`.
+/// Returns the value of the label `name`. The key may have a prefix, as in
+/// `topology.example.org/rack`.
 fn label<'a>(labels: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str> {
     let found = labels.iter().find(|(key, value)| key.rsplit('/').next() == Some(name) && !value.is_empty());
     found.map(|(_, value)| value.as_str())
 }
 
-/// A key by which `r2` comes before `r10`: each number is preceded by its length.
+/// Returns a natural sort key, so that `r2` sorts before `r10`. Each number is prefixed with its
+/// length.
 pub(super) fn natural(text: &str) -> String {
     let mut key = String::with_capacity(text.len() + 4);
     for run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
@@ -129,7 +132,7 @@ pub(super) fn natural(text: &str) -> String {
     key
 }
 
-/// All machines: racks first, then pools, then those that are not let in.
+/// Groups all machines: racks first, then pools, then unapproved machines.
 pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
     let racks = Racks::of(records);
     let mut homes = racks.homes(records, true);
@@ -160,7 +163,7 @@ pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
     groups
 }
 
-/// How many tiles are in each state, in the order of [`STATES`]. States without any are left out.
+/// Counts the tiles in each state, in the order of [`STATES`]. States without tiles are omitted.
 pub(super) fn counts<'a>(tiles: impl Iterator<Item = &'a Tile> + Clone) -> Vec<(MachineState, String)> {
     let count = |(state, word): (MachineState, &str)| {
         let count = tiles.clone().filter(|tile| tile.state == state).count();
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn tiles_stand_by_rack_and_unit_and_else_by_pool() {
+    fn tiles_are_grouped_by_rack_or_else_pool() {
         let board = Board::default();
         let mut gpu = Pool::new("gpu", Role::Worker);
         gpu.labels.insert("example.org/rack".into(), "r3".into());
@@ -201,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn an_inventory_gives_the_order_where_no_label_does() {
+    fn inventory_order_applies_without_unit_labels() {
         let board = Board::default();
         let mut pool = Pool::new("w", Role::Worker);
         pool.nodes = serde_json::from_str(r#"[{"name": "w-000003"}, {"name": "w-000001"}]"#).unwrap();
@@ -210,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn machines_that_each_name_a_rack_of_their_own_are_shown_by_pool() {
+    fn too_many_racks_fall_back_to_pool_grouping() {
         let board = Board::default();
         add(&board, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
         assert_eq!(picture(&board).len(), 1);

@@ -1,5 +1,5 @@
-//! The pages of `muster demo`: the usual ones, and what only the rehearsal knows. That is one
-//! sentence on how far it is, and the time of its fault.
+//! The web dashboard of `muster demo`: the usual pages, plus the simulation's status and the time
+//! of its injected fault.
 
 use std::rc::Rc;
 
@@ -11,16 +11,16 @@ use crate::client::Session;
 use crate::context::Context;
 use crate::exit::Failure;
 
-/// What a rehearsal has told its pages.
+/// The simulation state shown on the pages.
 #[derive(Debug, Default)]
 pub(super) struct Rehearsal {
-    /// How far it is, in one sentence.
+    /// The simulation's progress, in one sentence.
     pub(super) sentence: String,
-    /// When its fault happened, in Unix milliseconds, and a few words for the time picture.
+    /// The time of the injected fault in Unix milliseconds, and its label in the timeline chart.
     pub(super) fault: Option<(u64, String)>,
 }
 
-/// The rehearsal's handle on its pages.
+/// A handle through which a simulation controls its web dashboard.
 pub struct RehearsalPages {
     link: String,
     opened: CancellationToken,
@@ -28,11 +28,11 @@ pub struct RehearsalPages {
 }
 
 impl RehearsalPages {
-    /// Listens on a free port of loopback. The pages are served while the returned future is
-    /// polled.
+    /// Listens on a free loopback port. The pages are served while the returned future is polled,
+    /// and it completes only on error.
     ///
     /// # Errors
-    /// If no port can be bound. The future ends only with an error.
+    /// Fails if no port can be bound.
     pub async fn open(context: Context) -> Result<(Self, impl Future<Output = Failure>), Failure> {
         let fleet = Rc::new(Fleet::called_by(move || Session::of_context(&context, None)));
         let board = Board::default();
@@ -40,22 +40,22 @@ impl RehearsalPages {
         Ok((Self { link: sign_in.link().to_owned(), opened: sign_in.opened(), board }, serving))
     }
 
-    /// The link to open. It works once.
+    /// Returns the single-use sign-in link.
     pub fn link(&self) -> &str {
         &self.link
     }
 
-    /// Waits until somebody has signed in with the link.
+    /// Waits until a user has signed in with the link.
     pub async fn opened(&self) {
         self.opened.cancelled().await;
     }
 
-    /// Shows `sentence` on every page, in place of the one before.
+    /// Shows `sentence` on every page, replacing the previous one.
     pub fn say(&self, sentence: &str) {
         self.board.change(|records| sentence.clone_into(&mut records.rehearsal.get_or_insert_default().sentence));
     }
 
-    /// Marks the present moment in the time picture.
+    /// Marks the current time in the timeline chart with the label `words`.
     pub fn mark(&self, words: &str) {
         self.board
             .change(|records| records.rehearsal.get_or_insert_default().fault = Some((now_ms(), words.to_owned())));

@@ -1,6 +1,5 @@
-//! The gate of `muster dashboard --web`: it admits whoever has the link that the command printed. A
-//! gate is needed because other users of this machine can reach the port, and so can every page in
-//! the operator's browser.
+//! Authentication for `muster dashboard --web`, using a one-time link printed by the command. It is
+//! needed because other local users, and any page in the user's browser, can reach the port.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,12 +11,13 @@ use super::board::Board;
 use super::gate::{Gate, NotIn, Site, Viewer};
 use crate::exit::{Exit, Failure};
 
-/// Random bytes in a code and in a cookie, too many to guess.
+/// Number of random bytes in a sign-in code or session cookie.
 const SECRET_BYTES: usize = 32;
-/// Random hexadecimal digits in the host name, too many to guess. A DNS label holds up to 63.
+/// Number of random hex digits in the host name, enough to be unguessable. A DNS label holds up
+/// to 63.
 const NAME_DIGITS: usize = 32;
 
-/// The link's one-time code, and the cookie that it is exchanged for. Cheap to clone.
+/// The link's one-time code and the session cookie that it is exchanged for. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct SignIn {
     site: Site,
@@ -31,10 +31,10 @@ pub(super) struct SignIn {
 }
 
 impl SignIn {
-    /// Makes the link to pages on that port of this machine.
+    /// Generates the sign-in link and session cookie for a dashboard on the local `port`.
     ///
     /// # Errors
-    /// If the system gives no randomness.
+    /// Fails if the system's random number generator fails.
     pub(super) fn new(port: u16, board: Board, actions: Actions) -> Result<Self, Failure> {
         let secret = || {
             let mut bytes = [0; SECRET_BYTES];
@@ -64,12 +64,12 @@ impl SignIn {
         })
     }
 
-    /// The link to open.
+    /// Returns the sign-in link.
     pub(super) fn link(&self) -> &str {
         &self.link
     }
 
-    /// A token that is cancelled when the link has been used.
+    /// Returns a token that is cancelled when the link has been used.
     pub(super) fn opened(&self) -> CancellationToken {
         self.opened.clone()
     }

@@ -1,9 +1,8 @@
-//! `muster dashboard`: a read-only view of the fleet in a terminal, with the same records and
-//! calculations as the pages.
+//! The read-only terminal dashboard, which uses the same records and calculations as the web pages.
 //!
-//! Reading order: `screen` is what is shown and what keys do; `fleet` and `list`, `machine`,
-//! `tiles`, `time` and `access` are its parts.
-//! All of them are tested without a terminal. This file handles the terminal itself.
+//! `screen` holds the UI state and handles keys. `fleet`, `list`, `machine`, `tiles`, `time` and
+//! `access` render its parts. All of them are tested without a terminal; only this module performs
+//! terminal I/O.
 
 mod access;
 mod fleet;
@@ -36,20 +35,22 @@ use super::board::{self, Board};
 use crate::exit::{Exit, Failure};
 use screen::{Screen, Wish};
 
-/// How often to check for changes. Nobody would see faster updates.
+/// How often to check for changes.
 const BEAT: Duration = Duration::from_millis(250);
-/// How often the log of the machine on the screen is fetched.
+/// How often to fetch the log of the displayed machine.
 const LOG_EVERY: Duration = Duration::from_secs(2);
-/// How often the screen is refreshed without a change, because ages grow.
+/// How often to refresh the screen when nothing changes, to update the displayed ages.
 const AGES_EVERY: Duration = Duration::from_secs(1);
-/// The capacity of the queues of keys and answers. People press one key at a time.
+/// Capacity of the queues for key events and log results.
 const WAITING: usize = 64;
 
-/// A machine's id, and its log.
+/// A machine's ID and the result of fetching its log.
 type LogResult = (String, Result<ActionOutcome, Failure>);
 
+/// Checks that stdin and stdout are a terminal capable of showing the dashboard.
+///
 /// # Errors
-/// If the terminal can't show the dashboard. The failure names the alternatives.
+/// Fails if they are not. The error suggests alternative commands.
 pub(super) fn refuse_early(is_dumb: bool) -> Result<(), Failure> {
     if !is_dumb && stdin().is_terminal() && stdout().is_terminal() {
         return Ok(());
@@ -65,7 +66,7 @@ fn broken(error: io::Error) -> Failure {
 pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure> {
     let board = Board::default();
     let (actions, asked) = actions::queue();
-    // A session belongs to one thread.
+    // Sessions are bound to one thread.
     let all = LocalSet::new();
     let kept = all.spawn_local(board::follow(Rc::clone(&fleet), board.clone()));
     let done = all.spawn_local(actions::run(fleet, asked));
@@ -81,8 +82,8 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
     ended.await
 }
 
-/// The terminal while this program controls it. Dropping the guard restores it, and so does a
-/// panic.
+/// A guard for the terminal while the dashboard controls it. The terminal is restored on drop and
+/// on panic.
 struct TerminalGuard(DefaultTerminal);
 
 impl TerminalGuard {
@@ -95,12 +96,12 @@ impl TerminalGuard {
             tell(panic);
         }));
         let terminal = ratatui::try_init().map_err(|error| {
-            // The initialisation may have been partly done.
+            // Initialization may have partly succeeded.
             let _ = ratatui::try_restore();
             broken(error)
         })?;
         let held = Self(terminal);
-        // So that pasted text is not taken for a series of commands.
+        // Bracketed paste keeps pasted text from being interpreted as commands.
         execute!(stdout(), EnableBracketedPaste).map_err(broken)?;
         Ok(held)
     }
@@ -118,7 +119,8 @@ fn give_back() -> io::Result<()> {
     ratatui::try_restore().and(shown)
 }
 
-/// Keys are read on their own thread, because reading blocks. The thread ends with the process.
+/// Spawns a thread that reads terminal events, because reading blocks. The thread ends with the
+/// process.
 fn keys() -> mpsc::Receiver<io::Result<Event>> {
     let (sender, keys) = mpsc::channel(WAITING);
     std::thread::spawn(move || {
@@ -163,8 +165,8 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
                 None
             }
             _ = beat.tick() => {
-                // An error means that the task that writes the records has ended. `run` notices
-                // that.
+                // An error means that the task that updates the records has ended, which `run`
+                // detects.
                 if changes.has_changed().unwrap_or(false) || aged.elapsed() >= AGES_EVERY {
                     changes.mark_unchanged();
                     aged = Instant::now();
@@ -185,7 +187,7 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
     }
 }
 
-/// Ctrl-Z, as usual: the shell has the terminal until `fg`.
+/// Handles Ctrl-Z: restores the terminal and suspends the process until it is resumed with `fg`.
 fn pause(terminal: &mut TerminalGuard) -> Result<(), Failure> {
     give_back().map_err(broken)?;
     kill_process(getpid(), Signal::TSTP).map_err(|error| broken(error.into()))?;

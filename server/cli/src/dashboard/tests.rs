@@ -1,5 +1,5 @@
-//! The pages as a browser gets them, without a fleet behind them: who may see them, what strangers'
-//! text does there, and ten thousand machines.
+//! HTTP-level tests of the web dashboard without a real fleet: access control, escaping of
+//! untrusted text, and scale.
 
 mod acting;
 mod cluster;
@@ -24,10 +24,10 @@ use super::{ActionRequest, Board, Gate, NotIn, Operator, Role, Site, Viewer, que
 use crate::client::Update;
 
 const HOST: &str = "127.0.0.1:8000";
-/// The processor time that a page may take here, where nothing is optimised.
+/// CPU time budget for rendering a page in an unoptimized build.
 const PAGE_WITHIN: Duration = Duration::from_secs(1);
 
-/// The processor time that this thread has used. Other work on the machine does not add to it.
+/// The CPU time used by the current thread, which is unaffected by other load on the machine.
 pub(super) struct ThreadTime(Duration);
 
 impl ThreadTime {
@@ -45,7 +45,7 @@ struct Pages {
     board: Board,
     link: String,
     cookie: String,
-    /// Nobody does what is asked for here.
+    /// Keeps the action queue open. Queued actions are never executed.
     _actions: Receiver<ActionRequest>,
 }
 
@@ -56,7 +56,7 @@ fn mk_pages() -> Pages {
     Pages { router: router(sign_in), board, link, cookie: String::new(), _actions: asked }
 }
 
-/// A gate that everybody has passed as one operator.
+/// A gate that treats every session cookie as the same signed-in user.
 #[derive(Clone)]
 struct Passed(Viewer, Site);
 
@@ -78,7 +78,7 @@ impl Gate for Passed {
     }
 }
 
-/// Pages on which an operator with that role has signed in.
+/// Creates a dashboard with a signed-in user of this role.
 fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
     let (board, (actions, asked), over) = (Board::default(), queue(), CancellationToken::new());
     let operator = Some(Operator { name: "ann".into(), role });
@@ -100,7 +100,7 @@ fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
     (pages, over)
 }
 
-/// Pages of somebody who has signed in.
+/// Creates a dashboard and signs in with its link.
 async fn mk_open() -> Pages {
     let mut pages = mk_pages();
     let code = pages.link.split_once("code=").unwrap().1.to_owned();
@@ -154,7 +154,7 @@ pub(super) fn mk_node(number: usize, phase: &str) -> Node {
     }
 }
 
-/// A machine that is Ready, and whose agent says where it stands.
+/// Creates a Ready machine whose agent reports a rack and unit.
 pub(super) fn mk_racked(number: usize, rack: &str, unit: usize) -> Node {
     let labels = [("rack".to_owned(), rack.to_owned()), ("unit".to_owned(), unit.to_string())].into();
     Node { facts: Some(Facts { labels, ..Facts::default() }.into()), ..mk_node(number, "Ready") }
@@ -174,7 +174,7 @@ pub(super) fn add_with(board: &Board, pools: Vec<Pool>, nodes: impl IntoIterator
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn the_link_opens_the_pages_once_and_only_for_this_machines_own_browser() {
+async fn sign_in_link_works_once_and_foreign_origins_are_rejected() {
     let pages = mk_open().await;
     let (status, headers, text) = pages.get("/").await;
     assert!(status == 200 && text.contains(">Fleet</h1>"), "{text}");
@@ -199,7 +199,7 @@ async fn the_link_opens_the_pages_once_and_only_for_this_machines_own_browser() 
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn what_machines_say_of_themselves_is_text_on_every_page() {
+async fn machine_reported_text_is_escaped_on_every_page() {
     const MARKUP: &str = "<img src=x onerror=alert(1)>\"'\u{202e}";
     let pages = mk_open().await;
     let mut node = mk_node(1, "PendingApproval");
@@ -216,7 +216,7 @@ async fn what_machines_say_of_themselves_is_text_on_every_page() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn ten_thousand_machines_are_a_page_and_a_search_finds_one_of_them() {
+async fn ten_thousand_machines_render_and_search_within_budget() {
     let pages = mk_open().await;
     add(&pages.board, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
     let began = ThreadTime::now();
@@ -237,7 +237,7 @@ async fn ten_thousand_machines_are_a_page_and_a_search_finds_one_of_them() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_that_one() {
+async fn duplicate_hardware_approval_requires_explicit_choice() {
     let pages = mk_open().await;
     let known = Node { returns_as: "w-1".into(), has_twin: true, ..mk_node(2, "PendingApproval") };
     add(&pages.board, [Node { has_twin: true, ..mk_node(1, "PendingApproval") }, known, mk_node(3, "PendingApproval")]);
@@ -255,7 +255,7 @@ async fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_pool_is_chosen_by_somebody_or_nothing_is_done() {
+async fn forms_without_selected_pool_are_rejected() {
     let pages = mk_open().await;
     let pools = [("cp", muster_cluster::Role::ControlPlane), ("w", muster_cluster::Role::Worker)];
     let unplaced = Node { cluster: String::new(), pool: String::new(), ..mk_node(1, "PendingApproval") };
@@ -276,7 +276,7 @@ async fn a_pool_is_chosen_by_somebody_or_nothing_is_done() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_row_of_equal_machines_opens_those_and_no_others() {
+async fn grouped_row_links_to_exactly_its_machines() {
     let pages = mk_open().await;
     let of_pool = |pool: &'static str| move |number| Node { pool: pool.into(), ..mk_node(number, "Ready") };
     add(&pages.board, (0..10).map(of_pool("w")).chain((10..30).map(of_pool("w-large"))));
@@ -289,7 +289,7 @@ async fn a_row_of_equal_machines_opens_those_and_no_others() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn who_needs_a_person_stands_first_in_the_table() {
+async fn machines_needing_attention_are_listed_first() {
     let pages = mk_open().await;
     let since = |phase: &str, seconds| Node {
         phase_since: Some(muster_proto::Timestamp { seconds, nanos: 0 }),
@@ -307,7 +307,7 @@ async fn who_needs_a_person_stands_first_in_the_table() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn an_open_page_is_sent_again_only_if_it_looks_different() {
+async fn unchanged_page_returns_not_modified() {
     let pages = mk_open().await;
     add(&pages.board, [Node { phase_since: Some(muster_proto::Timestamp::default()), ..mk_node(1, "Ready") }]);
     let ask = async |shown: &str| {
@@ -326,7 +326,7 @@ async fn an_open_page_is_sent_again_only_if_it_looks_different() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn an_operator_is_offered_what_the_role_allows_and_nothing_else() {
+async fn offered_actions_match_user_role() {
     let mut offered = Vec::new();
     for role in [Role::Look, Role::Approve, Role::Administer] {
         let (pages, _) = mk_seen_by(role);
@@ -350,7 +350,7 @@ async fn an_operator_is_offered_what_the_role_allows_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn signing_out_ends_the_cookie_and_what_open_pages_hear() {
+async fn sign_out_clears_cookie_and_ends_change_stream() {
     let (pages, over) = mk_seen_by(Role::Look);
     let hears = pages.get("/changes");
     let leave = pages.post("/sign-out", "", "https://127.0.0.1:8000");
@@ -363,7 +363,7 @@ async fn signing_out_ends_the_cookie_and_what_open_pages_hear() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_machines_page_opens_while_no_server_sends_its_log() {
+async fn machine_page_loads_when_log_request_times_out() {
     let pages = mk_open().await;
     add(&pages.board, [mk_node(1, "Ready")]);
     let (status, _, text) = pages.get("/machine/000001").await;
@@ -375,7 +375,7 @@ async fn a_machines_page_opens_while_no_server_sends_its_log() {
 }
 
 #[tokio::test]
-async fn what_was_removed_is_not_shown_until_its_removal_is_taken_back() {
+async fn removed_node_is_hidden_until_put_again() {
     let board = Board::default();
     let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
     board.change(|records| records.update(put()));
@@ -389,13 +389,13 @@ async fn what_was_removed_is_not_shown_until_its_removal_is_taken_back() {
 
 #[tokio::test]
 #[ignore = "e2e: needs IPv6"]
-async fn no_pages_are_served_on_a_port_that_somebody_else_has_for_ipv6() {
+async fn listen_fails_if_ipv6_port_is_taken() {
     let other = std::net::TcpListener::bind("[::1]:0").unwrap();
     assert!(super::listen(other.local_addr().unwrap().port()).await.is_err());
 }
 
 #[tokio::test]
-async fn whoever_has_not_signed_in_can_send_no_large_form() {
+async fn oversized_sign_in_form_is_rejected() {
     let form = format!("code={}", "a".repeat(super::SIGN_IN_BYTES_MAX));
     assert_eq!(mk_seen_by(Role::Look).0.post("/sign-in", &form, &format!("https://{HOST}")).await.0, 413);
 }

@@ -1,6 +1,6 @@
-//! The timeline chart before it is drawn: a row for each machine and a bar for each phase. It shows
-//! what ran in parallel and what held up the rest. During maintenance, and for a day after it, it
-//! shows that in place of earlier joins.
+//! The model of the timeline chart: one row per machine and one bar per phase. It shows which steps
+//! ran in parallel and which delayed the rest. During maintenance and for a day afterwards, it
+//! shows the maintenance instead of earlier joins.
 
 mod maintenance;
 
@@ -13,19 +13,19 @@ use super::board::Records;
 use super::machines::{called, now_ms};
 use crate::show;
 
-/// If machines started further apart than this, each row begins at its own start.
+/// If machines started further apart than this, each row is aligned to its own start time.
 const TOGETHER_MS: u64 = 6 * 3600 * 1000;
 
-/// The timelines of some machines, on one scale.
+/// A timeline chart of several machines on a common scale.
 pub(super) struct Picture {
     pub(super) rows: Vec<Timeline>,
-    /// How many machines have a timeline. `rows` may be only a sample of them.
+    /// Number of machines that have a timeline. `rows` may be only a sample of them.
     pub(super) all: usize,
-    /// The longest row, milliseconds; not 0.
+    /// Length of the longest row in milliseconds. Never 0.
     pub(super) span: u64,
-    /// The time at which all rows begin. `None`: each row begins at its machine's start.
+    /// The common start time of all rows, or `None` if each row starts at its own start time.
     first: Option<u64>,
-    /// The fault of a rehearsal: its position between 0 and `span`, and a few words.
+    /// The injected fault of a simulation: its position between 0 and `span`, and its label.
     pub(super) mark: Option<(u64, String)>,
 }
 
@@ -35,13 +35,12 @@ pub(super) struct Timeline {
     pub(super) bars: Vec<Bar>,
 }
 
-/// What a bar stands for.
+/// The activity that a bar represents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
     /// A phase of a join.
     Phase(Phase),
-    /// A stage of an upgrade or a step of a machine's turn: its name, and the phase whose colour it
-    /// has.
+    /// An upgrade stage or a maintenance step: its name, and the phase whose colour it uses.
     Work(&'static str, Phase),
 }
 
@@ -53,14 +52,14 @@ impl Part {
         }
     }
 
-    /// The phase whose colour it has.
+    /// Returns the phase whose colour this part uses.
     pub(super) fn like(self) -> Phase {
         let (Self::Phase(phase) | Self::Work(_, phase)) = self;
         phase
     }
 }
 
-/// A part with its start and end, in Unix milliseconds.
+/// A part with its start and end times, in Unix milliseconds.
 pub(super) struct Bar {
     pub(super) part: Part,
     pub(super) from: u64,
@@ -70,20 +69,20 @@ pub(super) struct Bar {
 /// A machine and its bars.
 type MachineBars<'a> = (&'a Node, Vec<Bar>);
 
-/// What the left edge of the picture stands for: the first machine's start, or each machine's own.
+/// The alignment of rows: to the first machine's start time, or each to its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Begin {
     Clock,
     OwnStart,
-    /// By the clock, unless the machines came too far apart for that.
+    /// Align by wall-clock time, unless the machines started too far apart.
     AsItShowsMore,
 }
 
 impl Picture {
-    /// The timelines of the machines of a cluster, or of all if `cluster` is empty; about
-    /// `rows_max` at the most. None if no machine has begun.
+    /// Builds the chart for the machines of `cluster`, or of all clusters if it is empty, with at
+    /// most about `rows_max` rows. Returns `None` if no machine has started.
     pub(super) fn of(records: &Records, cluster: &str, begin: Begin, rows_max: usize) -> Option<Self> {
-        // Machines that are not admitted yet are left out: they only wait for a person.
+        // Skip unapproved machines, which are only waiting for a user.
         let has_begun = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
         let is_meant = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
         let upgrades: Vec<Timeline> =
@@ -101,7 +100,7 @@ impl Picture {
         Some(picture)
     }
 
-    /// The timeline of one machine.
+    /// Builds the chart for one machine.
     pub(super) fn of_one(node: &Node) -> Option<Self> {
         let since = maintenance::of_node(node).first().map_or(0, |bar| bar.from);
         Self::new(vec![Timeline { name: called(node), bars: bars_since(node, since) }], 1, Begin::OwnStart)
@@ -117,13 +116,14 @@ impl Picture {
         Some(picture)
     }
 
-    /// The position of a time in a row, between 0 and `span`.
+    /// Converts `time` to a position in `row`, between 0 and `span`.
     pub(super) fn at(&self, row: &Timeline, time: u64) -> u64 {
         let origin = self.first.or(row.bars.first().map(|bar| bar.from));
         time.saturating_sub(origin.unwrap_or(time))
     }
 
-    /// At most `most` round times on the axis, from 0 on: milliseconds and label.
+    /// Returns at most `most` axis ticks at round values starting from 0, as milliseconds and
+    /// label.
     pub(super) fn ticks(&self, most: u64) -> Vec<(u64, String)> {
         const UNITS: [(u64, &str); 5] = [(1, "ms"), (1000, "s"), (60_000, "m"), (3_600_000, "h"), (86_400_000, "d")];
         // Steps of 1, 2, 5, 10, 20, 50 and so on, up to half of the next unit.
@@ -137,7 +137,7 @@ impl Picture {
         (0..=self.span / (count * unit)).map(|at| (at * count * unit, format!("{}{name}", at * count))).collect()
     }
 
-    /// Says which machines are shown, if only a sample is.
+    /// Returns a caption that describes the sample, or an empty string if all machines are shown.
     pub(super) fn caption(&self) -> String {
         match self.rows.len() {
             shown if shown < self.all => {
@@ -147,7 +147,7 @@ impl Picture {
         }
     }
 
-    /// All parts that it has, in the order of the rows.
+    /// Returns the distinct parts in the chart, in order of first appearance.
     pub(super) fn parts(&self) -> Vec<Part> {
         let mut seen: Vec<Part> = Vec::new();
         for part in self.rows.iter().flat_map(|row| &row.bars).map(|bar| bar.part) {
@@ -159,7 +159,7 @@ impl Picture {
     }
 }
 
-/// All phases but the last one, Ready, which does not end.
+/// Converts the phases to bars, omitting Ready because it has no end.
 fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     let now = now_ms();
     let phases = timeline.iter().filter(|time| time.phase() != Phase::Ready);
@@ -171,7 +171,7 @@ fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     phases.map(bar).collect()
 }
 
-/// The phases of a machine from that time on, and its maintenance.
+/// Returns the bars for a machine's phases from `since` on, and for its maintenance.
 fn bars_since(node: &Node, since: u64) -> Vec<Bar> {
     let phases = bars(&node.timeline).into_iter().filter(|bar| bar.to >= since);
     let mut all: Vec<Bar> = phases.map(|bar| Bar { from: bar.from.max(since), ..bar }).collect();
@@ -185,8 +185,8 @@ fn took(bars: &[Bar]) -> u64 {
     bars.last().map_or(0, |bar| bar.to).saturating_sub(first)
 }
 
-/// All machines, or a proportional sample of each pool: the quickest, the slowest, and some
-/// between.
+/// Selects the rows to show: all machines, or a proportional sample of each pool that includes the
+/// fastest and the slowest.
 fn chosen(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
     let all = timelines.len();
     let mut pools: BTreeMap<(&str, &str), Vec<MachineBars<'_>>> = BTreeMap::new();

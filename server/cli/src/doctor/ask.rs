@@ -1,5 +1,5 @@
-//! Queries the fleet, and the server on this host, for a diagnosis. A missing answer is a result,
-//! too.
+//! Queries the fleet and the local server for a diagnosis. A failed query is also recorded as a
+//! result.
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -23,39 +23,40 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// How long one server may take for its answer, or a quarter of `--timeout` if that is less.
-/// The diagnosis needs time too when servers are silent.
+/// Response timeout per server, capped at a quarter of `--timeout` so that the diagnosis can finish
+/// even if servers do not respond.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// The most cluster endpoints that are tried.
+/// Maximum number of cluster endpoints to probe.
 const ENDPOINTS_MAX: usize = 32;
 
-/// What this host and its fleet answered.
+/// The responses from this host and its fleet.
 pub(crate) struct Measurements {
     pub(crate) host: HostAnswers,
-    /// The fleet of the context, or why this program can't ask it.
+    /// The data from the context's fleet, or the reason why it cannot be queried.
     pub(crate) fleet: Result<Fleet, NoContext>,
-    /// For more questions to the servers that answered.
+    /// A session for further requests to the servers that responded.
     pub(crate) session: Option<Session>,
 }
 
-/// Why there is no context to use.
+/// The reason why no usable context is available.
 #[derive(Debug)]
 pub(crate) struct NoContext {
     pub(crate) failure: Failure,
-    /// A context file exists, or an option needs one. So the context is broken, not just missing.
+    /// Whether a configuration file exists or a flag requires one, meaning that the context is
+    /// broken rather than absent.
     pub(crate) is_wanted: bool,
 }
 
-/// What one server said.
+/// The result of probing one server.
 #[derive(Debug, Clone)]
 pub(crate) struct ServerProbe {
-    /// Its URL for operators.
+    /// The server's admin API URL.
     pub(crate) url: String,
     pub(crate) reached: Reachability,
     pub(crate) answer: Result<Status, Failure>,
 }
 
-/// Asks the server on this host, and each server of the fleet.
+/// Queries the local server and every server of the fleet.
 pub(crate) async fn ask_all(
     look: &HostLook,
     globals: &Globals,
@@ -76,8 +77,8 @@ pub(crate) async fn ask_all(
     Measurements { host, fleet, session }
 }
 
-/// The context, if its certificate and key are usable. Without this check, a bad context would look
-/// like a fault of every server.
+/// Returns the context if its certificate and key are usable. Without this check, a bad context
+/// would look like a failure of every server.
 fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) -> Result<Context, Failure> {
     let context = context::choose(globals, environment)?;
     renewal::refuse_run_out(&context, now)?;
@@ -88,12 +89,12 @@ fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) 
 async fn ask_host(look: &HostLook) -> HostAnswers {
     let HostLook::Server(host) = look else { return HostAnswers::default() };
     let pages = health_and_metrics(&to_ask(host.http).to_string(), host.http.port()).await;
-    // Another program may have that port.
+    // Another process may be listening on that port.
     let (health, metrics) = pages.ok().filter(|(health, _)| health.contains("readyz check ")).unzip();
     HostAnswers { health, metrics, advertised: addresses(&host.advertised).await }
 }
 
-/// A listener on all addresses is reached on loopback.
+/// Returns the address for connecting to a local listener. A wildcard address maps to loopback.
 fn to_ask(listens: SocketAddr) -> std::net::IpAddr {
     match listens {
         SocketAddr::V4(address) if address.ip().is_unspecified() => std::net::Ipv4Addr::LOCALHOST.into(),
@@ -108,7 +109,7 @@ async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp)
     let mut asked = ask_all(context.all_servers()).await;
     let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };
     fleet.status = best(&asked);
-    // Also ask the servers that the context does not know yet.
+    // Also probe the servers that are not in the context yet.
     let servers = fleet.status.iter().flat_map(|status| &status.servers);
     let known = |urls: &[String]| urls.iter().any(|url| asked.iter().any(|asked| is_same(&asked.url, url)));
     let unknown =
@@ -131,7 +132,7 @@ async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp)
     (fleet, session)
 }
 
-/// Whether two URLs mean the same listener.
+/// Checks whether two URLs have the same host and port.
 pub(super) fn is_same(one: &str, other: &str) -> bool {
     match (address::parse(one), address::parse(other)) {
         (Ok(one), Ok(other)) => one == other,
@@ -171,7 +172,7 @@ async fn ask(context: &Context, url: String, within: Duration) -> ServerProbe {
     ServerProbe { url, reached, answer }
 }
 
-/// The status from a server that has a quorum, or else from any server.
+/// Returns the status from a server that has quorum, or else from any server.
 fn best(asked: &[ServerProbe]) -> Option<Status> {
     let statuses = || asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
     statuses().find(|status| !status.stale).or_else(|| statuses().next()).cloned()

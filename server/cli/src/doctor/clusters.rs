@@ -1,4 +1,4 @@
-//! Clusters: their endpoints and certificate expiry.
+//! Checks of cluster endpoints and certificate expiry.
 
 use std::net::IpAddr;
 
@@ -10,9 +10,10 @@ use crate::client::reach::Connection;
 use crate::console::span;
 use crate::show::cluster_name;
 
-/// Replacing a CA takes weeks of planning.
+/// Warning period before a CA expires, in seconds. Replacing a CA takes weeks of planning.
 const AUTHORITY_SOON_S: i64 = 180 * 86_400;
-/// A kubeconfig's client certificate can be replaced within an hour.
+/// Warning period before a kubeconfig's client certificate expires, in seconds. It can be replaced
+/// within an hour.
 const CREDENTIALS_SOON_S: i64 = 30 * 86_400;
 
 impl Fleet {
@@ -30,7 +31,8 @@ impl Fleet {
         at.map(|at| at.seconds - self.now.as_second())
     }
 
-    /// One of Muster's own CAs that expires soon. Those of clusters are in the verdict.
+    /// Returns a finding if one of Muster's own CAs expires soon. Cluster CAs are covered by the
+    /// verdict.
     fn authority(&self, end: &CertificateExpiry) -> Option<Finding> {
         let left = self.left_s(end.not_after.as_ref()).filter(|left| *left < AUTHORITY_SOON_S)?;
         let why = "servers renew it a year before its end, and did not; after its end nobody trusts what it signed";
@@ -53,7 +55,8 @@ fn ends(left_s: i64) -> String {
     if left_s <= 0 { "has run out".to_owned() } else { format!("ends in {}", span(left_s.unsigned_abs())) }
 }
 
-/// As this machine sees it, which may differ from what the cluster's machines see.
+/// Returns a finding if a cluster's endpoint is unusable from this machine. The result may differ
+/// on the cluster's own machines.
 fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
     let Endpoint { cluster, host, port, initialised, reached } = endpoint;
     let why = "each machine of the cluster finds its API there, now and whenever it joins";
@@ -69,7 +72,7 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
             Some(Finding::warning("clusters", what, why, record))
         }
         Connection::Accepted => None,
-        // No control plane exists yet that could answer.
+        // There is no control plane yet that could respond.
         _ if !initialised => None,
         connection => {
             let addresses: Vec<String> = reached.addresses.iter().map(ToString::to_string).collect();

@@ -1,4 +1,4 @@
-//! The fleet's servers and machines: their answers, and the findings from them.
+//! Derives findings from the responses about the fleet's servers and machines.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,21 +16,23 @@ use crate::show::{Voters, label};
 use crate::verdict::{self, Contact, Kind, Known, Problem, Verdict, fleet_time};
 
 const DAY_S: i64 = 86_400;
-/// The command line renews an operator's certificate four months before its end.
+/// Warning period before the client certificate expires, in seconds. The CLI normally renews it 4
+/// months before expiry.
 const OPERATOR_SOON_S: i64 = 60 * DAY_S;
-/// A clock offset above this is reported. People may not notice it, but certificate checks do.
+/// Clock offsets above this many seconds are reported, because they can break certificate
+/// validation.
 const CLOCK_OFF_S: i64 = 60;
-/// A backup should not be older than this.
+/// Maximum recommended age of the latest backup, in seconds.
 const BACKUP_S: i64 = 30 * DAY_S;
 
-/// The answers from a fleet.
+/// The data collected from a fleet.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fleet {
     pub(crate) now: Timestamp,
     pub(crate) operator: Operator,
-    /// Each server on its own.
+    /// The probe result of each server.
     pub(crate) asked: Vec<ServerProbe>,
-    /// The best status that a server gave.
+    /// The status from a server that has quorum, or else from any server.
     pub(crate) status: Option<Status>,
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) nodes: Vec<Node>,
@@ -40,12 +42,12 @@ pub(crate) struct Fleet {
     pub(crate) unseen: Vec<Unseen>,
 }
 
-/// The certificate and the key of the context, by which the servers know this operator.
+/// The context's client certificate and key, which identify the user to the servers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Operator {
     pub(crate) certificate_end: Option<Timestamp>,
     pub(crate) key: PathBuf,
-    /// Others on this machine can read the key.
+    /// Whether other users on this machine can read the key.
     pub(crate) key_is_open: bool,
 }
 
@@ -55,7 +57,7 @@ pub(crate) struct Endpoint {
     pub(crate) cluster: String,
     pub(crate) host: String,
     pub(crate) port: u16,
-    /// There is a control plane that should answer.
+    /// Whether the cluster has a control plane that should respond.
     pub(crate) initialised: bool,
     pub(crate) reached: Reachability,
 }
@@ -86,7 +88,8 @@ impl Fleet {
         diagnosis.not_looked_at.extend(self.unseen.iter().cloned());
     }
 
-    /// Takes the sentence and the problems that all screens show.
+    /// Adds the health summary and the problems from the verdict, which `status` and the dashboards
+    /// also show.
     fn ask_verdict(&self, diagnosis: &mut Diagnosis) {
         let status = self.status.as_ref();
         let refusal =
@@ -98,20 +101,21 @@ impl Fleet {
             contact: match (status, refusal) {
                 (Some(_), _) => Contact::Answers,
                 (None, Some(refusal)) => Contact::Refused(refusal.message.clone()),
-                // Each server gets a finding of its own.
+                // No message is needed, because each server gets its own finding.
                 (None, None) => Contact::Silent(String::new()),
             },
             confirmed: None,
             now: status.and_then(fleet_time).unwrap_or(self.now),
         });
         diagnosis.findings.extend(verdict.problems.iter().map(|problem| self.finding(problem)));
-        // Without the lists nobody can say that all is well.
+        // Without the lists, the fleet cannot be reported as healthy.
         if !verdict.problems.is_empty() || (self.has("machines") && self.has("clusters")) {
             diagnosis.sentence = verdict.sentence;
         }
     }
 
-    /// A problem as a finding. For a server, with what was seen of it from here.
+    /// Converts a problem into a finding. For a server that is down, adds the result of probing it
+    /// from this machine.
     fn finding(&self, problem: &Problem) -> Finding {
         let about = match problem.kind {
             _ if !problem.nodes.is_empty() => "machines",
@@ -134,7 +138,7 @@ impl Fleet {
         Finding { severity, about, what: problem.what.clone(), why, fix: problem.next.clone() }
     }
 
-    /// Whether that list was fetched: clusters, machines or events.
+    /// Checks whether `list` (`clusters`, `machines` or `events`) was fetched.
     pub(crate) fn has(&self, list: &str) -> bool {
         self.status.is_some() && self.unseen.iter().all(|unseen| unseen.about != list)
     }
@@ -161,7 +165,7 @@ impl Fleet {
         self.asked.iter().find(|asked| server.operator_urls.iter().any(|url| is_same(url, &asked.url)))
     }
 
-    /// What is wrong with one server, beyond what the verdict says.
+    /// Returns a finding for a server, if it has a problem that the verdict does not cover.
     fn server(&self, server: &Server) -> Option<Finding> {
         let (id, asked) = (server.id, self.asked_of(server));
         let name = format!("server {id} ({})", server.address);
@@ -177,7 +181,7 @@ impl Fleet {
         let matters = if is_learner { LOST_LEARNER } else { LOST };
         if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
-            // A learner refuses operators' calls, so only the leader's view of it counts.
+            // A learner rejects admin API calls, so only the leader's view of it counts.
             && !(is_learner && failure.exit == Exit::Unreachable)
         {
             let fix = failure
@@ -190,7 +194,7 @@ impl Fleet {
         if server.state() == ServerState::Unreachable {
             return None;
         }
-        // Without a leader only this look tells which servers are lost.
+        // Without a leader, only this probe shows which servers are down.
         if server.state() == ServerState::Unknown {
             let connection = connection.filter(|connection| **connection != Connection::Accepted)?;
             return Some(Finding::problem("servers", format!("{name}: {connection}"), matters, start(connection)));
@@ -212,7 +216,7 @@ impl Fleet {
         })
     }
 
-    /// Addresses in the context that no longer belong to a server.
+    /// Returns findings for addresses in the context that no longer belong to a server.
     fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Finding> + 'a {
         let is_known = |asked: &&ServerProbe| {
             servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &asked.url))
@@ -263,7 +267,7 @@ impl Fleet {
         findings
     }
 
-    /// Warns of a missing backup, but only if there are clusters to lose.
+    /// Warns about a missing backup, but only if the fleet has clusters.
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
         let is_recent = |event: &Event| event.reason() == Reason::BackupReleased && age(event) < BACKUP_S;
@@ -279,12 +283,12 @@ impl Fleet {
     }
 }
 
-/// Why a lost voter matters.
+/// The impact of losing a voter.
 const LOST: &str = "the fleet stops when no majority of its voters is left";
-/// Why a lost learner matters.
+/// The impact of losing a learner.
 const LOST_LEARNER: &str = "it cannot be promoted until it has caught up";
 
-/// What brings back a server that can't be used from here.
+/// Returns the suggested fix for a server that is unusable from this machine.
 fn start(connection: &Connection) -> &'static str {
     match connection {
         Connection::Accepted | Connection::Refused => {
@@ -296,7 +300,7 @@ fn start(connection: &Connection) -> &'static str {
     }
 }
 
-/// The finding for one server, when no server answers.
+/// Returns the finding for one server when no server responds.
 fn silent(asked: &ServerProbe) -> Finding {
     let ServerProbe { url, reached, answer } = asked;
     let start = start(&reached.connection).to_owned();
@@ -313,7 +317,7 @@ fn silent(asked: &ServerProbe) -> Finding {
     )
 }
 
-/// Why a server said nothing, in a few words.
+/// Briefly describes why a server returned no status.
 pub(crate) fn unanswered(asked: &ServerProbe, failure: &Failure) -> String {
     if asked.reached.connection == Connection::Accepted {
         failure.message.clone()
@@ -322,7 +326,7 @@ pub(crate) fn unanswered(asked: &ServerProbe, failure: &Failure) -> String {
     }
 }
 
-/// Warns if the fleet can lose no more voters, or has an unwise number of them.
+/// Warns if the fleet cannot lose another voter or has an inadvisable number of voters.
 fn quorum(status: &Status) -> Option<Finding> {
     let (what, fix) = Voters::of(&status.servers).advice().filter(|_| !status.stale)?;
     Some(Finding::warning("quorum", what, LOST, fix))

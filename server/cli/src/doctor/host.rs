@@ -1,4 +1,4 @@
-//! A host where a server runs or will run: its measurements, and the findings from them.
+//! Measurements of a host that runs or will run a server, and the findings derived from them.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -12,36 +12,37 @@ use super::{Diagnosis, Finding, Severity};
 
 /// With less free disk space than this, the server will soon stop.
 const FREE_MIN_BYTES: u64 = 256 << 20;
-/// Several times the size of the log, snapshots and history of a large fleet.
+/// Recommended free disk space: several times the size of a large fleet's Raft log, snapshots and
+/// history.
 const FREE_ENOUGH_BYTES: u64 = 2 << 30;
-/// The fsync time that etcd asks of a disk, too.
+/// Maximum recommended fsync latency, the same as etcd's recommendation.
 const SYNC_GOOD: Duration = Duration::from_millis(10);
-/// One descriptor for each agent and each log file, and some to spare.
+/// Recommended open-file limit: one descriptor per agent and per log file, plus headroom.
 const OPEN_FILES_ENOUGH: u64 = 4096;
-/// The advice for a user who may not read a server's files.
+/// The hint for a user who lacks permission to read a server's files.
 pub const AS_SERVER: &str = "run this as root: sudo muster doctor";
 
 /// The result of inspecting this host.
 #[derive(Debug, Clone)]
 pub enum HostLook {
-    /// It has a context and no server data. So it is an operator's machine, whichever packages are
-    /// installed.
+    /// The host has a context but no server data, so it is a client machine regardless of the
+    /// installed packages.
     NoServer,
-    /// The settings can't be used, for this reason.
+    /// The server settings are invalid. Contains the error message.
     BadSettings(String),
-    /// This user may not read the settings.
+    /// The current user may not read the server settings. Contains the error message.
     HiddenSettings(String),
-    /// A server runs here, or will.
+    /// A server runs or will run on this host.
     Server(Box<Host>),
 }
 
-/// What this host is for its fleet.
+/// The role of this host in its fleet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum HostRole {
     #[default]
     Operator,
-    /// A server whose settings can't be read: nothing more is known of it.
+    /// A server whose settings cannot be read, so its state is unknown.
     Server,
     NewServer,
     StoppedServer,
@@ -53,7 +54,7 @@ impl HostRole {
         match look {
             HostLook::NoServer => Self::Operator,
             HostLook::BadSettings(_) | HostLook::HiddenSettings(_) => Self::Server,
-            // Without data on this host, the answer comes from another server that uses these
+            // Without local data, a health response must come from another server that uses these
             // ports.
             HostLook::Server(host) if host.has_data && answers.health.is_some() => Self::RunningServer,
             HostLook::Server(host) if host.has_data => Self::StoppedServer,
@@ -74,31 +75,32 @@ impl fmt::Display for HostRole {
     }
 }
 
-/// What is wrong, if anything. An error says why the check was impossible.
+/// The result of a check: `Ok(None)` if it passed, `Ok(Some(problem))` if it failed, or
+/// `Err(reason)` if it could not run.
 pub type Checked = Result<Option<String>, String>;
 
-/// What was measured on a host.
+/// The measurements taken on a server's host.
 #[derive(Debug, Clone)]
 pub struct Host {
-    /// The settings in force, as `muster serve --print-config` prints them.
+    /// The effective settings, as printed by `muster serve --print-config`.
     pub settings: String,
-    /// Where a setting is changed.
+    /// The path of the settings file.
     pub file: PathBuf,
-    /// A server has started here before.
+    /// Whether a server has started on this host before.
     pub has_data: bool,
-    /// Why `muster serve` would refuse this data directory.
+    /// The reason, if any, why `muster serve` would reject the data directory.
     pub refusal: Checked,
-    /// Why the seal key can't decrypt the stored data.
+    /// The reason, if any, why the seal key cannot decrypt the stored data.
     pub sealed: Checked,
-    /// The credential with the seal key that the systemd unit wants, if it is missing.
+    /// The path of the seal key credential that the systemd unit requires, if it is missing.
     pub missing_credential: Option<PathBuf>,
-    /// The name or address by which others are told to reach this host.
+    /// The name or address that this server advertises to others.
     pub advertised: String,
-    /// What each listener binds.
+    /// The port of each listener.
     pub ports: Vec<Port>,
-    /// The address of its server's health and metrics pages.
+    /// The address of the server's health and metrics endpoints.
     pub http: SocketAddr,
-    /// The disk that holds the log.
+    /// The disk that holds the Raft log.
     pub disk: Disk,
     /// Whether the kernel's clock is synchronised; `None` if that is unknown.
     pub clock_is_set: Option<bool>,
@@ -110,11 +112,11 @@ pub struct Host {
 /// The port of a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Port {
-    /// Its setting.
+    /// The name of the setting that configures this port.
     pub setting: &'static str,
-    /// Its address.
+    /// The address that the listener binds.
     pub address: SocketAddr,
-    /// Why it can't be bound; `None`: it can.
+    /// The error from binding the address, or `None` if it is available.
     pub taken: Option<ErrorKind>,
 }
 
@@ -123,29 +125,29 @@ pub struct Port {
 pub struct Disk {
     /// The data directory.
     pub folder: PathBuf,
-    /// What kind of disk it is, if not an ordinary one.
+    /// The kind of storage, if it is not a local persistent disk.
     pub kind: Option<DiskKind>,
-    /// Bytes that a server may still write.
+    /// The free space available to the server, in bytes.
     pub free_bytes: Option<u64>,
-    /// The median time of a few small writes with fsync, or why it was not measured.
+    /// The median latency of a few small writes with fsync, or the reason why it was not measured.
     pub sync: Result<Duration, String>,
 }
 
-/// Kinds of disks that are unsuitable for the log.
+/// Kinds of storage that are unsuitable for the Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskKind {
-    /// Gone after a reboot.
+    /// An in-memory file system, whose content is lost on reboot.
     Memory,
-    /// On another machine.
+    /// A network file system.
     Network,
 }
 
-/// The answers of the server on this host and of the DNS resolver.
+/// The responses from the local server and the DNS resolver.
 #[derive(Debug, Clone)]
 pub(crate) struct HostAnswers {
-    /// `/readyz?verbose` of the server that runs here.
+    /// The local server's `/readyz?verbose` page.
     pub(crate) health: Option<String>,
-    /// `/metrics` of it.
+    /// The local server's `/metrics` page.
     pub(crate) metrics: Option<String>,
     /// The addresses that the advertised name resolves to.
     pub(crate) advertised: Result<Vec<IpAddr>, String>,
@@ -197,7 +199,7 @@ fn clock() -> Finding {
     )
 }
 
-/// The finding for a failed check in `/readyz?verbose`.
+/// Returns the finding for a line of `/readyz?verbose`, if it reports a failed check.
 fn health(line: &str) -> Option<Finding> {
     let (check, why) = line.strip_prefix("[-]")?.split_once(" failed: ")?;
     let (about, matters, fix) = match check {
@@ -231,7 +233,7 @@ fn health(line: &str) -> Option<Finding> {
     Some(Finding::problem(about, format!("the server on this host says: {why}"), matters, fix))
 }
 
-/// Why the server on this host does not run, or would not start.
+/// Checks why the local server is not running, or would fail to start.
 fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
     if host.has_data {
         let fix = "systemctl start muster; journalctl -u muster -n 50 says why it ended";

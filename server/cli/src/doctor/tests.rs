@@ -1,4 +1,4 @@
-//! What is said of a fleet, from what was heard of it.
+//! Tests of the findings derived from a fleet's responses.
 
 use jiff::Timestamp;
 use muster_proto::Timestamp as At;
@@ -34,7 +34,7 @@ fn mk_server(id: u64, state: &str) -> Server {
     }
 }
 
-/// Three servers that are well, and each of them asked.
+/// Creates a fleet of 3 healthy servers, each probed successfully.
 fn mk_fleet() -> Fleet {
     let servers = vec![mk_server(1, "Leader"), mk_server(2, "Follower"), mk_server(3, "Follower")];
     let status = Status { leader_id: 1, servers, server_time: in_days(0), ..Status::default() };
@@ -63,7 +63,8 @@ fn ask_in_vain(fleet: &mut Fleet, at: usize, connection: Connection) {
     fleet.asked[at].answer = Err(Failure::new(Exit::Unreachable, "no connection"));
 }
 
-/// The first finding about `about`, whose words begin like this.
+/// Asserts that the first finding about `about` has this severity, starts with `what` and suggests
+/// `fix`.
 fn check(change: impl FnOnce(&mut Fleet), about: &str, severity: Severity, what: &str, fix: &str) {
     let findings = found(change);
     let finding = findings.iter().find(|finding| finding.about == about);
@@ -73,12 +74,12 @@ fn check(change: impl FnOnce(&mut Fleet), about: &str, severity: Severity, what:
 }
 
 #[test]
-fn a_fleet_that_is_well_has_no_finding() {
+fn healthy_fleet_has_no_findings() {
     assert_eq!(found(|_| ()), []);
 }
 
 #[test]
-fn a_list_that_did_not_come_was_not_looked_at() {
+fn failed_list_request_is_reported_as_skipped() {
     let mut fleet = mk_fleet();
     let mut of_all = Diagnosis::default();
     fleet.judge(&mut of_all);
@@ -91,7 +92,7 @@ fn a_list_that_did_not_come_was_not_looked_at() {
 }
 
 #[test]
-fn a_server_that_is_away_is_named_with_what_brings_it_back() {
+fn unreachable_server_is_reported_with_fix() {
     let lost = |connection: Connection| {
         move |fleet: &mut Fleet| {
             servers(fleet)[1].set_state(ServerState::Unreachable);
@@ -129,7 +130,7 @@ fn a_server_that_is_away_is_named_with_what_brings_it_back() {
 }
 
 #[test]
-fn a_server_that_says_why_it_serves_nobody_is_quoted() {
+fn sealed_skewed_and_pending_servers_are_reported() {
     let sealed =
         |fleet: &mut Fleet| fleet.asked[2].answer = Err(Failure::sealed("the server is sealed: no key".into()));
     check(sealed, "servers", Problem, "server 3 (192.0.2.3:9446) refuses: the server is sealed", "seal key back");
@@ -146,7 +147,7 @@ fn a_server_that_says_why_it_serves_nobody_is_quoted() {
 }
 
 #[test]
-fn without_a_majority_or_any_answer_that_comes_first() {
+fn lost_quorum_or_total_outage_is_reported_first() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
     check(cut_off, "quorum", Problem, "no majority of the servers answers", "muster storage lead-alone");
     let all_off = |fleet: &mut Fleet| {
@@ -159,7 +160,7 @@ fn without_a_majority_or_any_answer_that_comes_first() {
 }
 
 #[test]
-fn versions_and_clocks_that_differ_are_warned_of() {
+fn version_and_clock_skew_produce_warnings() {
     let upgraded = |fleet: &mut Fleet| servers(fleet)[0].version = "9.0.0".into();
     check(upgraded, "versions", Warning, "servers run different versions: ", "the leader last");
     let old = |fleet: &mut Fleet| servers(fleet).iter_mut().for_each(|server| server.version = "9.0.0".into());
@@ -179,7 +180,7 @@ fn versions_and_clocks_that_differ_are_warned_of() {
 }
 
 #[test]
-fn what_ends_soon_is_said_while_there_is_time() {
+fn expiring_certificates_are_reported_in_advance() {
     let authority = |name: &str, days| {
         let name = name.to_owned();
         let end = CertificateExpiry { name, not_after: in_days(days) };
@@ -216,7 +217,7 @@ fn what_ends_soon_is_said_while_there_is_time() {
 }
 
 #[test]
-fn an_endpoint_must_resolve_and_answer_once_there_is_a_control_plane() {
+fn cluster_endpoint_must_resolve_and_respond_once_initialized() {
     let endpoint = |initialised, connection: Connection, address: &str| {
         let addresses = if address.is_empty() { Vec::new() } else { vec![address.parse().unwrap()] };
         let reached = Reachability { addresses, connection };
@@ -240,7 +241,7 @@ fn an_endpoint_must_resolve_and_answer_once_there_is_a_control_plane() {
 }
 
 #[test]
-fn conditions_members_of_etcd_and_machines_that_need_somebody_are_named() {
+fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
     let cluster = |change: fn(&mut Cluster)| {
         move |fleet: &mut Fleet| {
             let mut cluster = Cluster { id: "c1".into(), ..Cluster::default() };
@@ -284,7 +285,7 @@ fn conditions_members_of_etcd_and_machines_that_need_somebody_are_named() {
 }
 
 #[test]
-fn a_fleet_with_clusters_is_reminded_of_a_backup() {
+fn missing_recent_backup_produces_warning() {
     let with = |events: Vec<Event>| {
         move |fleet: &mut Fleet| {
             fleet.clusters = vec![Cluster::default()];
@@ -309,7 +310,7 @@ fn a_fleet_with_clusters_is_reminded_of_a_backup() {
 }
 
 #[test]
-fn a_diagnosis_says_what_why_and_the_fix_with_problems_first_and_nothing_steers_the_terminal() {
+fn report_shows_cause_and_fix_and_escapes_control_characters() {
     let mut diagnosis = Diagnosis {
         this_host: HostRole::NewServer,
         sentence: String::new(),
@@ -327,7 +328,7 @@ fn a_diagnosis_says_what_why_and_the_fix_with_problems_first_and_nothing_steers_
 }
 
 #[test]
-fn a_missing_context_is_a_problem_but_on_a_servers_host_and_a_broken_one_is_everywhere() {
+fn missing_context_is_tolerated_only_on_server_host() {
     let diagnose = |this_host, is_wanted| {
         let failure = Failure::new(Exit::Invalid, "cannot read the contexts").with_next("copy it");
         let mut diagnosis = Diagnosis { this_host, ..Diagnosis::default() };
@@ -342,7 +343,7 @@ fn a_missing_context_is_a_problem_but_on_a_servers_host_and_a_broken_one_is_ever
 }
 
 #[tokio::test]
-async fn a_key_that_can_not_be_read_and_a_certificate_that_has_run_out_are_no_servers_fault() {
+async fn unusable_client_credentials_are_not_blamed_on_servers() {
     let folder = tempfile::tempdir().unwrap();
     let config = folder.path().join("config.toml");
     let context = "[contexts.a]\nservers = [\"https://127.0.0.1:1\"]\nca_hash = \"PIN\"\ncertificate = \"a.crt\"\nkey = \"a.key\"\n";

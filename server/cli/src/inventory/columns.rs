@@ -1,30 +1,31 @@
-//! What the columns and keys of inventories mean, by the names that other tools and people use.
+//! Maps inventory column names and keys, including those of other tools, to their meaning.
 
-/// The most names of columns in one message.
+/// Maximum number of column names in one message.
 const NAMED_MAX: usize = 12;
-/// The most characters of one of them.
+/// Maximum length of a column name in a message, in characters.
 const NAME_MAX: usize = 40;
 
-/// What a column says about a machine.
+/// The machine attribute that a column holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Meaning {
     Name,
     Pool,
-    /// A role or group in another tool, which may point to a pool.
+    /// A role or group in another tool, which may map to a pool.
     Role,
     Address,
     ProviderId,
     Mac,
-    /// A part of a selector, by its key, that firmware and inventories spell alike.
+    /// A selector key whose value is spelled the same in firmware and in inventories.
     Mark(&'static str),
-    /// A part of a selector that other tools spell in their own way: `Dell` for `Dell Inc.`.
+    /// A selector key whose value other tools may spell differently, such as `Dell` for `Dell
+    /// Inc.`.
     Detail(&'static str),
-    /// `label.NAME`.
+    /// A `label.NAME` column.
     Label,
 }
 
-/// Names in lower case, with letters and digits only. The first is Muster's own. If a machine has
-/// several, the earlier one counts.
+/// Known column names for each meaning, normalised by [`squash`]. The first is Muster's own name.
+/// If a machine has several of these columns, the earliest in the list wins.
 const NAMES: [(Meaning, &str); 11] = [
     (
         Meaning::Name,
@@ -55,26 +56,27 @@ const NAMES: [(Meaning, &str); 11] = [
     (Meaning::Detail("manufacturer"), "manufacturer"),
 ];
 
-/// How the name of a column with MAC addresses ends, apart from a number.
+/// Suffixes of MAC address column names, ignoring a trailing number.
 const MAC_ENDS: &str =
     "mac macs macaddress macaddresses macaddr macadresse hwaddr hwaddress hardwareaddress ethernetaddress";
-/// How words begin that make it the address of something else: of a BMC, mostly.
+/// Word prefixes that mark an address as belonging to another device, usually a BMC.
 const OF_OTHERS: &str = "bmc ipmi idrac drac ilo imm xcc cimc irmc oob redfish mgmt management power switch gateway peer \
                          lldp connected sp_ pm_";
 
-/// In lower case, with letters and digits only.
+/// Normalises a key to lower-case ASCII letters and digits.
 pub(super) fn squash(key: &str) -> String {
     key.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase()
 }
 
-/// Whether the name of a column or of an interface says that it is not the machine's own.
+/// Checks whether a column or interface name refers to another device, such as a BMC.
 pub(super) fn is_of_another(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let mut words = name.split_inclusive(|it: char| !it.is_ascii_alphanumeric());
     words.any(|word| OF_OTHERS.split_whitespace().any(|other| word.starts_with(other)))
 }
 
-/// What a column means, and its rank among those that mean the same. The lowest counts.
+/// Returns a column's meaning and its rank among columns with the same meaning. The lowest rank
+/// wins.
 pub(super) fn meaning(key: &str) -> Option<(Meaning, usize)> {
     if key.get(.."label.".len()).is_some_and(|head| head.eq_ignore_ascii_case("label.")) {
         return Some((Meaning::Label, 0));
@@ -86,13 +88,14 @@ pub(super) fn meaning(key: &str) -> Option<(Meaning, usize)> {
     }
     let stem = squashed.trim_end_matches(|it: char| it.is_ascii_digit());
     let is_mac = MAC_ENDS.split(' ').any(|end| stem.ends_with(end)) || stem == "portsaddress";
-    // A list of all interfaces may have one that many machines share. The one that boots does not.
+    // Prefer the boot interface, because a list of all interfaces may include a MAC that many
+    // machines share.
     let is_nested = key.trim_end_matches('.').contains('.');
     let rank = usize::from(is_nested && !squashed.contains("boot"));
     (is_mac && !is_of_another(key)).then_some((Meaning::Mac, rank))
 }
 
-/// Whether Muster's own inventories have this column.
+/// Checks whether the column belongs to Muster's native inventory format.
 pub(super) fn is_own(key: &str) -> bool {
     match meaning(key) {
         Some((Meaning::Mac, _)) => squash(key) == "mac",
@@ -101,7 +104,7 @@ pub(super) fn is_own(key: &str) -> bool {
     }
 }
 
-/// Names of columns for a message.
+/// Formats a truncated list of column names for a message.
 pub(super) fn some_of<'a>(keys: impl IntoIterator<Item = &'a str>) -> String {
     let keys: Vec<&str> = keys.into_iter().filter(|key| !key.is_empty()).collect();
     let named: Vec<String> = keys.iter().take(NAMED_MAX).map(|key| key.chars().take(NAME_MAX).collect()).collect();

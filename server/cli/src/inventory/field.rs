@@ -1,11 +1,11 @@
-//! Inventories as other tools and people write them.
+//! Tests with realistic inventories, both handwritten and exported from other tools.
 
 use super::tests::named;
 use super::*;
 
 const MAC: &str = "mac=52:54:00:12:34:17";
 
-/// Each node as `POOL/NAME TERM… ADDRESS`.
+/// Imports `text` and formats each node as `POOL/NAME TERM… ADDRESS`.
 fn listed(text: &str) -> String {
     let spec = named(text).unwrap_or_else(|why| panic!("{text}: {why}"));
     let line = |(pool, node): (&Pool, &NamedNode)| {
@@ -15,7 +15,7 @@ fn listed(text: &str) -> String {
 }
 
 #[test]
-fn separators_and_all_usual_forms_of_a_mac_are_understood_and_the_prefix_length_is_dropped() {
+fn separators_mac_formats_and_cidr_addresses_are_accepted() {
     for (text, nodes) in [
         ("\u{feff}Name;Pool;MAC;Address\r\nn1;w;52-54-00-12-34-17;192.0.2.27\r\n", "w/n1 MAC 192.0.2.27"),
         (
@@ -37,7 +37,7 @@ fn separators_and_all_usual_forms_of_a_mac_are_understood_and_the_prefix_length_
 }
 
 #[test]
-fn what_is_not_understood_is_said_with_the_columns_there_are_and_one_mac_or_name_in_two_rows_is_refused() {
+fn invalid_inventories_give_helpful_errors_without_leaking_secrets() {
     for (text, why) in [
         ("name,mac\nn1,52:54:00:12:34:17\nn2,52:54:00:12:34:17\n", "line 3: n2 has the marks of n1 in line 2"),
         ("name,mac\r\nn1,52:54:00:12:34:17\r\n\r\nN1,52:54:00:12:34:19\r\n", "line 4: the name n1 is in line 2"),
@@ -66,7 +66,7 @@ fn what_is_not_understood_is_said_with_the_columns_there_are_and_one_mac_or_name
     assert_eq!(notes, ["read: Hostname as name, MAC as mac", "not read: Password, Rack"]);
 }
 
-/// The tool, its file, and what is read.
+/// Test cases: the tool, a sample of its output, and the expected nodes.
 const TOOLS: [(&str, &str, &str); 17] = [
     (
         "NetBox, devices",
@@ -163,14 +163,14 @@ const TOOLS: [(&str, &str, &str); 17] = [
 ];
 
 #[test]
-fn the_files_of_other_tools_are_read_and_nothing_of_a_bmc_is_taken_for_the_machine() {
+fn third_party_inventories_are_read_and_bmc_addresses_ignored() {
     for (tool, text, nodes) in TOOLS {
         assert_eq!(listed(text), nodes, "{tool}");
     }
 }
 
 #[test]
-fn every_form_of_a_mac_is_read_with_every_separator_line_end_and_encoding() {
+fn mac_formats_parse_with_every_separator_newline_and_encoding() {
     let forms = [
         "52:54:00:12:34:17",
         "52-54-00-12-34-17",

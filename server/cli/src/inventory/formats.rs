@@ -1,6 +1,6 @@
-//! Files as records of keys and texts: tables, JSON, YAML, and Ansible's inventories.
+//! Parses tables, JSON, YAML and Ansible inventories into key-value records.
 //!
-//! Inventories hold the passwords of BMCs, so no error here quotes a file.
+//! Inventories can contain BMC passwords, so errors from this module never quote a file's values.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +8,27 @@ use serde_json::{Map, Value};
 
 use super::columns::{self, Meaning, some_of};
 
-/// A table's header is looked for in this many lines: titles and comments may come before it.
+/// Number of lines to search for a table's header, which may follow titles and comments.
 const HEADER_WITHIN: usize = 100;
 /// Keys under which other tools keep their list of machines.
 const LISTS: [&str; 10] =
     ["nodes", "items", "results", "machines", "hosts", "devices", "servers", "data", "platform", "baremetal"];
-/// Kinds of Kubernetes objects that are a machine: of Metal3, of Tinkerbell, and Kubernetes' own.
+/// Kubernetes object kinds that describe a machine, from Metal3, Tinkerbell and Kubernetes itself.
 const KINDS: [&str; 3] = ["BareMetalHost", "Hardware", "Node"];
 
-/// What a file says of one machine.
+/// The key-value pairs that a file contains for one machine.
 pub(super) struct Record {
-    /// Its line or entry in the file, for messages.
+    /// The record's line or entry in the file, for error messages.
     pub(super) place: String,
-    /// A nested key has dots, as in `spec.bootMACAddress`. A list is one cell for each item.
+    /// The (key, value) pairs. Nested keys are joined with dots, as in `spec.bootMACAddress`. A
+    /// list yields one cell per item.
     pub(super) cells: Vec<(String, String)>,
 }
 
-/// The text of a file in UTF-8, in UTF-16, or else in Latin-1, as spreadsheets write them.
+/// Decodes a file as UTF-8 or UTF-16, falling back to Latin-1, which covers spreadsheet exports.
 ///
 /// # Errors
-/// A sentence, if it is a spreadsheet's own file.
+/// Returns a message if the file is in a binary spreadsheet format such as XLSX or XLS.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
     if let [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] = bytes {
         return Err("it is a spreadsheet's own file: save the sheet as CSV, and import that".to_owned());
@@ -71,7 +72,7 @@ fn of_table(text: &str) -> Result<Vec<Record>, String> {
         builder.from_reader(text.as_bytes()).into_records().flatten()
     };
     let is_comment = |row: &csv::StringRecord| row.get(0).is_some_and(|cell| cell.starts_with('#'));
-    // The header is the line, and the separator, with the most columns that are known.
+    // Choose the header line and the separator that yield the most known columns.
     let tried = b",;\t|".iter().flat_map(|it| rows(*it).take(HEADER_WITHIN).enumerate().map(move |row| (*it, row)));
     let known = |row: &csv::StringRecord| row.iter().filter_map(columns::meaning).map(|(it, _)| it).collect::<Vec<_>>();
     let best = tried.filter(|(_, (_, row))| !known(row).is_empty()).max_by_key(|(_, (at, row))| {
@@ -90,11 +91,11 @@ fn of_table(text: &str) -> Result<Vec<Record>, String> {
     if let Some(twice) = header.iter().filter(is_single).find(is_twice) {
         return Err(format!("it has two columns {twice:?}"));
     }
-    // Empty rows, and the lines of a table that was drawn for a terminal.
+    // Skip empty rows and the ruler lines of tables formatted for a terminal.
     let is_empty = |row: &csv::StringRecord| row.iter().all(|cell| cell.chars().all(|it| "-+=:".contains(it)));
     let record = |row: csv::StringRecord| {
         let (line, byte) = row.position().map_or((0, 0), |at| (at.line(), usize::try_from(at.byte()).unwrap_or(0)));
-        // The reader's position is before the empty lines.
+        // The reader's position points before any preceding empty lines.
         let empty = text.as_bytes().iter().skip(byte).take_while(|it| **it == b'\n').count();
         let place = format!("line {}", line + empty as u64);
         if row.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
@@ -156,7 +157,7 @@ fn cells_of(value: &Value) -> Vec<(String, String)> {
     }
 }
 
-/// The hosts of an Ansible inventory. One host may stand in many groups.
+/// The hosts of an Ansible inventory. A host can belong to several groups.
 #[derive(Default)]
 struct Hosts(BTreeMap<String, Vec<(String, String)>>);
 
@@ -184,7 +185,7 @@ impl Hosts {
     }
 }
 
-/// An inventory in YAML, or what `ansible-inventory --list` prints.
+/// Parses an Ansible YAML inventory or the output of `ansible-inventory --list`.
 fn of_ansible(groups: &Map<String, Value>) -> Hosts {
     let mut hosts = Hosts::default();
     groups.iter().for_each(|(name, group)| hosts.add_group(name, group));
@@ -194,7 +195,7 @@ fn of_ansible(groups: &Map<String, Value>) -> Hosts {
     hosts
 }
 
-/// The name in a line such as `[workers]` or `[workers:vars]`.
+/// Returns the name in an INI section header such as `[workers]` or `[workers:vars]`.
 fn group(line: &str) -> Option<&str> {
     let name = line.strip_prefix('[')?.strip_suffix(']')?;
     (!name.is_empty() && name.chars().all(|it| it.is_alphanumeric() || "_-.:".contains(it))).then_some(name)

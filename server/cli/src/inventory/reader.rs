@@ -1,4 +1,4 @@
-//! Makes rows of records, and notes which columns were used.
+//! Converts records into inventory rows and tracks which columns were used.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -10,23 +10,23 @@ use super::columns::{self, Meaning, some_of, squash};
 use super::formats::Record;
 use super::{Row, values};
 
-/// With one of these keys `uuid` is the id of Ironic's or Foreman's own record, not the firmware's.
+/// Keys indicating that `uuid` is an Ironic or Foreman record ID rather than the firmware UUID.
 const OWN_UUID: [&str; 6] =
     ["driver", "pmtype", "provisionstate", "provisioningstate", "instanceuuid", "computeresourceid"];
-/// With one of these keys, and a device, a record is an interface of NetBox.
+/// Keys that, together with a device column, identify a record as a NetBox interface.
 const OF_INTERFACE: [&str; 4] = ["enabled", "mtu", "mgmtonly", "managementonly"];
 
 /// Reads the records of one file.
 pub(super) struct Reader<'a> {
     /// All keys of the file.
     keys: BTreeSet<&'a str>,
-    /// The keys that were read, with what for.
+    /// The keys that were used, each with the attribute that it was read as.
     used: BTreeMap<&'a str, &'static str>,
-    /// It has only Muster's own columns.
+    /// Whether the file has only Muster's native columns.
     is_own: bool,
-    /// It has a column of MAC addresses, serial numbers or UUIDs.
+    /// Whether the file has a MAC address, serial number or UUID column.
     has_marks: bool,
-    /// Its records are interfaces, several for one machine.
+    /// Whether the records are network interfaces, with several per machine.
     lists_interfaces: bool,
     has_own_uuid: bool,
 }
@@ -53,7 +53,7 @@ impl<'a> Reader<'a> {
         columns::meaning(key).filter(|_| !((self.has_own_uuid && is("uuid")) || (self.lists_interfaces && is("name"))))
     }
 
-    /// A row for each machine.
+    /// Builds one row per machine.
     pub(super) fn rows(&mut self, records: &'a [Record]) -> Result<Vec<Row>, String> {
         let mut rows: Vec<Row> = Vec::new();
         for record in records {
@@ -77,7 +77,7 @@ impl<'a> Reader<'a> {
         Ok(rows)
     }
 
-    /// Parses the cells of the best rank that mean this.
+    /// Parses the best-ranked cells with the given meaning, and marks their keys as used.
     fn take<T>(
         &mut self,
         cells: &Cells<'a>,
@@ -106,7 +106,8 @@ impl<'a> Reader<'a> {
         }
         let mut addresses = self.take(cells, (Meaning::Address, "address"), values::addresses)?.concat();
         addresses.dedup();
-        // Two addresses mean dual stack. Of more, another tool does not say which is the node's.
+        // One address per family means dual stack. With more, a third-party file does not indicate
+        // which is the node's address.
         let v4 = addresses.iter().filter(|address| address.is_ipv4()).count();
         if !self.is_own && (v4 > 1 || addresses.len() - v4 > 1) {
             addresses.clear();
@@ -121,8 +122,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// The parts of the machine's selector, as `KEY=VALUE`. All of them must fit, so of another
-    /// tool's file only the marks are taken, if it has any.
+    /// Returns the machine's selector terms as `KEY=VALUE`. All terms must match, so a third-party
+    /// file contributes only its hardware identifiers if it has any.
     fn terms(&mut self, cells: &Cells<'a>) -> Result<Vec<String>, String> {
         let macs: BTreeSet<String> =
             self.take(cells, (Meaning::Mac, "mac"), values::macs)?.into_iter().flatten().collect();
@@ -150,14 +151,14 @@ impl<'a> Reader<'a> {
         Ok(terms)
     }
 
-    /// The columns of which nothing was read. Of nested keys only the outermost is named.
+    /// Returns the unused columns. Nested keys are reported by their outermost component.
     fn unread(&self) -> BTreeSet<&'a str> {
         let top = |key: &&'a str| key.split('.').next().unwrap_or_default();
         let used: BTreeSet<&str> = self.used.keys().map(top).collect();
         self.keys.iter().map(top).filter(|key| !used.contains(key)).collect()
     }
 
-    /// The end of a message about a value that is missing.
+    /// Returns a suffix for a missing-value error that lists the unrecognised columns.
     fn hint(&self, called: &str) -> String {
         let unknown: Vec<&str> = self.unread().into_iter().filter(|key| self.meaning(key).is_none()).collect();
         if unknown.is_empty() {
@@ -166,7 +167,7 @@ impl<'a> Reader<'a> {
         format!(". If one of these columns has it, call that {called}: {}", some_of(unknown))
     }
 
-    /// What an operator should know of how another tool's file was read.
+    /// Returns notes for the user on how a third-party file was interpreted.
     pub(super) fn notes(&self) -> Vec<String> {
         if self.is_own {
             return Vec::new();
@@ -181,10 +182,10 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The cells of a record that are not empty, by what they mean: rank, key and value.
+/// A record's non-empty cells as (rank, key, value), grouped by meaning.
 type Cells<'a> = BTreeMap<Meaning, Vec<(usize, &'a str, &'a str)>>;
 
-/// Whether an interface of NetBox is that of the BMC.
+/// Checks whether a NetBox interface belongs to the BMC.
 fn is_of_bmc(record: &Record) -> bool {
     record.cells.iter().any(|(key, value)| match squash(key).as_str() {
         "name" => columns::is_of_another(value),

@@ -1,17 +1,18 @@
-//! Names, MAC addresses and IP addresses as other tools, switches and spreadsheets write them.
+//! Parses names, MAC addresses and IP addresses in the formats used by other tools, switches and
+//! spreadsheets.
 
 use std::net::IpAddr;
 
 use muster_cluster::NodeName;
 use muster_cluster::facts::is_placeholder;
 
-/// A cell without the quotes that keep a spreadsheet from taking it for a number: `="0012"`.
+/// Strips the quoting that stops a spreadsheet from treating a cell as a number, as in `="0012"`.
 pub(super) fn bare(cell: &str) -> &str {
     let cell = cell.trim();
     cell.strip_prefix("=\"").unwrap_or(cell).trim_matches(['"', '\'']).trim()
 }
 
-/// In lower case, as the kubelet makes it of a host name.
+/// Parses a node name, lower-casing it as the kubelet does with a hostname.
 pub(super) fn name(cell: &str) -> Result<NodeName, String> {
     if cell.parse::<IpAddr>().is_ok() {
         return Err(format!("{cell} is an address; a node needs a name, such as worker-17"));
@@ -22,7 +23,8 @@ pub(super) fn name(cell: &str) -> Result<NodeName, String> {
     NodeName::parse(&cell.trim_end_matches('.').to_ascii_lowercase())
 }
 
-/// Refuses what a spreadsheet has made of a long row of digits, such as `5.254E+11`.
+/// Rejects a long digit string that a spreadsheet converted to scientific notation, such as
+/// `5.254E+11`.
 pub(super) fn check_intact(cell: &str) -> Result<(), String> {
     if cell.to_ascii_lowercase().contains("e+") && cell.replace(',', ".").parse::<f64>().is_ok() {
         return Err(format!(
@@ -32,12 +34,12 @@ pub(super) fn check_intact(cell: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Several values of one cell.
+/// Splits a cell that contains several values.
 fn parts(cell: &str) -> impl Iterator<Item = &str> {
     cell.split(|it: char| it.is_whitespace() || ",;|[]\"'".contains(it)).filter(|part| !part.is_empty())
 }
 
-/// The MAC addresses of a cell, with colons.
+/// Parses a cell's MAC addresses and normalises them to colon notation.
 pub(super) fn macs(cell: &str) -> Result<Vec<String>, String> {
     check_intact(cell)?;
     let wrong = |part: &str| format!("{part:?} is no MAC address; write it like 52:54:00:12:34:56");
@@ -51,9 +53,9 @@ pub(super) fn macs(cell: &str) -> Result<Vec<String>, String> {
 fn mac(text: &str) -> Option<String> {
     let groups: Vec<&str> = text.trim_start_matches("0x").split([':', '-', '.', ' ']).collect();
     let digits: String = match groups.as_slice() {
-        // PXELINUX puts the type of hardware first.
+        // PXELINUX prefixes the address with the hardware type.
         ["01", six @ ..] if six.len() == 6 => six.concat(),
-        // BSD leaves zeros out.
+        // BSD omits leading zeros.
         all if [6, 8, 20].contains(&all.len()) && all.iter().all(|it| (1..=2).contains(&it.len())) => {
             all.iter().map(|group| format!("{group:0>2}")).collect()
         }
@@ -64,7 +66,7 @@ fn mac(text: &str) -> Option<String> {
     Some(octets.iter().map(|octet| format!("{octet:02x}")).collect::<Vec<_>>().join(":"))
 }
 
-/// The IP addresses of a cell, without the lengths of their prefixes.
+/// Parses a cell's IP addresses, dropping any prefix length.
 pub(super) fn addresses(cell: &str) -> Result<Vec<IpAddr>, String> {
     let address = |part: &str| {
         let wrong = |_| format!("{part:?} is no IP address; write it like 192.0.2.11");

@@ -1,4 +1,4 @@
-//! The certificates on control planes.
+//! Formatting of control plane certificates.
 
 use jiff::Timestamp;
 use muster_cluster::certificates::{CertificateEnd, CertificateKind};
@@ -10,7 +10,7 @@ use muster_proto::admin::v1::{
 use super::Fields;
 use crate::console::{Table, stamp};
 
-/// How far the renewal of a control plane is.
+/// Describes the status of a control plane's certificate renewal.
 pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     match plane.renewal() {
         Renewal::NotDue if plane.due.is_none() => "nothing to renew was reported".to_owned(),
@@ -23,13 +23,13 @@ pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     }
 }
 
-/// The end of a certificate, in seconds since 1970.
+/// Returns a certificate's expiry time in Unix seconds.
 fn end_s(certificate: &CertificateExpiry) -> i64 {
     certificate.not_after.as_ref().map_or(0, |end| end.seconds)
 }
 
-/// `certificates until 2027-12-26`: the first end on any control plane, of an authority too.
-/// Nothing if no control plane has reported one.
+/// Formats the earliest expiry on any control plane, including CAs, as `certificates until
+/// 2027-12-26`. Returns `None` if no control plane has reported one.
 pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     let planes = cluster.control_plane_certificates.iter();
     let all = planes.flat_map(|plane| plane.first.iter().chain(&plane.first_external).chain(&plane.authorities));
@@ -66,7 +66,8 @@ pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
     }
 }
 
-/// A row for each certificate that a machine has reported. The names are the machine's own text.
+/// Returns a row for each certificate that a machine has reported. The names are untrusted text
+/// from the machine.
 pub(crate) fn certificate_rows(node: &Node) -> Vec<Row> {
     let row = |certificate: &CertificateEnd| {
         let seconds = i64::try_from(certificate.ends_ms / 1000).unwrap_or(i64::MAX);

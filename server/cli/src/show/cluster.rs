@@ -1,4 +1,4 @@
-//! Clusters.
+//! Formatting of clusters.
 
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ fn api_servers(cluster: &Cluster) -> String {
     all.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
 }
 
-/// The table of `get clusters`.
+/// Builds the table for `get clusters`.
 pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for cluster in clusters {
@@ -66,37 +66,40 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
     table
 }
 
-/// `2/3`, or `2` where nobody said how many there are to be.
+/// Formats a ready count as `2/3`, or as `2` if no desired count is set.
 fn ready(ready: u32, wanted: u32) -> String {
     if wanted == 0 { ready.to_string() } else { format!("{ready}/{wanted}") }
 }
 
-/// ` (2 away)`, or nothing.
+/// Formats the number of disconnected nodes as a suffix, or returns an empty string if there are
+/// none.
 fn away(away: u32) -> String {
     if away == 0 { String::new() } else { format!(" ({away} away)") }
 }
 
-/// `1/3 ready (2 away)`.
+/// Formats the numbers of ready, desired and disconnected nodes.
 fn count(are_ready: u32, wanted: u32, are_away: u32) -> String {
     format!("{} ready{}", ready(are_ready, wanted), away(are_away))
 }
 
-/// What an operator wrote about it, as far as this program knows it.
+/// Returns the cluster's spec, ignoring fields that this version does not recognize.
 pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
     cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
 }
 
-/// The cluster's own name.
+/// Returns the cluster's name, or its ID if it has none.
 pub(crate) fn cluster_name(cluster: &Cluster) -> String {
     Some(spec(cluster).name).filter(|name| !name.is_empty()).unwrap_or_else(|| cluster.id.clone())
 }
 
-/// The command that sets kubectl up for the cluster, if it works now.
+/// Returns the command that configures kubectl for the cluster, if Muster can currently issue
+/// certificates for it.
 pub(crate) fn kubeconfig_command(cluster: &Cluster) -> Option<String> {
     cluster.issues_certificates.then(|| format!("muster kubeconfig {}", plain(&cluster_name(cluster))))
 }
 
-/// `calico.yaml (38 objects): applied …`; nothing if it has none.
+/// Formats the manifest status as `calico.yaml (38 objects): applied …`, or returns an empty string
+/// if there are no manifests.
 fn manifests(cluster: &Cluster) -> String {
     let Some(manifests) = &cluster.manifests else { return String::new() };
     let (since, why) = (stamp(manifests.since.as_ref()), &manifests.message);
@@ -108,7 +111,7 @@ fn manifests(cluster: &Cluster) -> String {
     format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
 }
 
-/// Who may read `cluster-info`, and who should if that differs.
+/// Describes the current access to `cluster-info`, and the desired access if it differs.
 fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
     match (cluster.cluster_info.as_str(), spec.has_closed_cluster_info()) {
         ("", true) => "to be closed".into(),
@@ -118,7 +121,8 @@ fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
     }
 }
 
-/// `kubernetes-admin at 192.0.2.11:6443, until …`; nothing where no kubeconfig was brought.
+/// Formats imported credentials as `kubernetes-admin at 192.0.2.11:6443, until …`, or returns an
+/// empty string if no kubeconfig was provided.
 fn credentials(cluster: &Cluster) -> String {
     let Some(given) = &cluster.credentials else { return String::new() };
     let user = if given.user.is_empty() { "a token" } else { &given.user };
@@ -130,7 +134,7 @@ fn word(said: Option<impl ToString>) -> String {
     said.map(|word| word.to_string()).unwrap_or_default()
 }
 
-/// All that is known of a cluster, without its events.
+/// Builds the `describe cluster` output, without events.
 pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     let spec = spec(cluster);
     let mut fields = Fields::default();

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 use super::Fields;
 use crate::console::{Table, age, plain};
 
-/// Returns whether nothing is wrong. `Unknown` is never healthy.
+/// Returns whether the condition is `True` or `NotApplicable`. `Unknown` is never healthy.
 pub(crate) fn is_healthy(condition: &Condition) -> bool {
     matches!(condition.status(), Status::True | Status::NotApplicable)
 }
@@ -28,8 +28,8 @@ pub(crate) fn condition_summary(condition: &Condition) -> String {
     plain(&format!("{} is {} ({})", condition.r#type, condition.status().as_str_name(), condition.reason))
 }
 
-/// Summarizes a cluster's conditions in one word: `Healthy`, or the first that is not, such as
-/// `EtcdQuorum=False`. Returns an empty string if it has no conditions yet.
+/// Summarizes a cluster's conditions in one word: `Healthy`, or the first unhealthy condition, such
+/// as `EtcdQuorum=False`. Returns an empty string if there are no conditions yet.
 pub(crate) fn health(cluster: &Cluster) -> String {
     match cluster.conditions.iter().filter(|it| !is_healthy(it)).min_by_key(|it| it.status() != Status::False) {
         Some(first) => plain(&format!("{}={}", first.r#type, first.status().as_str_name())),

@@ -1,10 +1,10 @@
-//! The members of a cluster's etcd.
+//! Formatting of a cluster's etcd members.
 
 use muster_proto::admin::v1::{Etcd, EtcdMember};
 
 use crate::console::{Paint, Table, stamp};
 
-/// The table of `etcd list`.
+/// Builds the table for `etcd list`.
 pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
     let mut table = Table::new(["ID", "NAME", "ROLE", "STARTED", "HEALTHY", "VERSION", "PEER-URLS", "NOTE"]);
     for member in members {
@@ -27,7 +27,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
     table
 }
 
-/// Why the shown members may be out of date; `None` if they are current.
+/// Explains why the member list may be stale, or returns `None` if it is current.
 pub(crate) fn etcd_problem(etcd: &Etcd) -> Option<String> {
     if etcd.problem.is_empty() {
         return None;

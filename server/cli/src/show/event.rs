@@ -1,4 +1,4 @@
-//! Events.
+//! Formatting of events.
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Event, event::Type};
@@ -8,10 +8,10 @@ use crate::console::{Paint, Table, age};
 
 const COLUMNS: Columns = Columns { all: "AGE TYPE REASON NODE MESSAGE SEQUENCE CLUSTER NODE-ID", narrow: 5 };
 
-/// Events that `describe` shows.
+/// Number of events that `describe` shows.
 pub(super) const DESCRIBED: usize = 20;
 
-/// The table of `get events`.
+/// Builds the table for `get events`.
 pub(crate) fn event_table(events: &[Event], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for event in events {
@@ -31,7 +31,7 @@ pub(crate) fn event_table(events: &[Event], wide: bool, now: Timestamp) -> Table
     table
 }
 
-/// The last events, as the end of `describe`.
+/// Appends the most recent events as the last section of `describe`.
 pub(crate) fn events_below(fields: &mut Fields, events: &[Event], now: Timestamp) {
     let last = &events[events.len().saturating_sub(DESCRIBED)..];
     fields.section("Events");

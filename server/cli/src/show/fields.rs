@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use crate::console::plain;
 
-/// The least width of the name column, so that the screens of one command look alike.
+/// Minimum width of the name column, so that a command's output is aligned consistently.
 const NAME_MIN: usize = 16;
 
-/// Lines of names and values.
+/// A builder for `kubectl describe`-style output.
 #[derive(Debug, Default)]
 pub(crate) struct Fields {
     lines: Vec<Row>,
@@ -21,24 +21,24 @@ enum Row {
 }
 
 impl Fields {
-    /// A field; left out if its value is empty.
+    /// Adds a top-level field, unless its value is empty.
     pub(crate) fn add(&mut self, name: &'static str, value: impl Into<String>) -> &mut Self {
         self.put(0, name, value.into())
     }
 
-    /// A field of the section before it; left out if its value is empty.
+    /// Adds a field to the current section, unless its value is empty.
     pub(crate) fn below(&mut self, name: &'static str, value: impl Into<String>) -> &mut Self {
         self.put(1, name, value.into())
     }
 
-    /// A heading.
+    /// Starts a section with the heading `title`.
     pub(crate) fn section(&mut self, title: impl Into<String>) -> &mut Self {
         self.lines.push(Row::Section(title.into()));
         self
     }
 
-    /// Lines that are laid out already and safe, e.g. a table; indented below the section before
-    /// them.
+    /// Adds preformatted lines, such as a table, indented under the current section. `text` must
+    /// already be escaped for the terminal.
     pub(crate) fn block(&mut self, text: &str) -> &mut Self {
         self.lines.push(Row::Block(text.to_owned()));
         self
@@ -51,7 +51,7 @@ impl Fields {
         self
     }
 
-    /// All lines, values aligned.
+    /// Renders all lines with their values aligned.
     pub(crate) fn render(&self) -> String {
         let width = |line: &Row| match line {
             Row::Field { depth, name, .. } => 2 * depth + name.len() + 1,
@@ -80,7 +80,7 @@ mod tests {
     use super::Fields;
 
     #[test]
-    fn values_are_aligned_and_empty_fields_left_out() {
+    fn values_are_aligned_and_empty_fields_omitted() {
         let mut fields = Fields::default();
         fields
             .add("Name", "n1")

@@ -1,4 +1,4 @@
-//! Jobs.
+//! Formatting of jobs.
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Job, job::State};
@@ -8,7 +8,7 @@ use crate::console::{Paint, Table, age};
 
 const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER PERMIT", narrow: 6 };
 
-/// The table of `job list`.
+/// Builds the table for `job list`.
 pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for job in jobs {

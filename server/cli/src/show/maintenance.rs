@@ -1,11 +1,11 @@
-//! Upgrades, drains and reboots in words.
+//! Formatting of upgrades, drains and reboots.
 
 use muster_proto::admin::v1::{Cluster, ClusterUpgrade, Node, UpgradePlan, node_maintenance::Step};
 
 use super::Fields;
 use crate::console::{plain, span, stamp};
 
-/// A plan as an operator reads it before the question. The reasons against it are not in it.
+/// Formats an upgrade plan for display before the confirmation prompt. Blockers are not included.
 pub(crate) fn upgrade_plan(name: &str, plan: &UpgradePlan) -> String {
     let about = |seconds: u32| span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }));
     let UpgradePlan { from, to, control_planes, workers, .. } = plan;
@@ -19,12 +19,12 @@ pub(crate) fn upgrade_plan(name: &str, plan: &UpgradePlan) -> String {
     [head].into_iter().chain(steps).chain(warnings).map(|line| plain(&line)).collect::<Vec<_>>().join("\n")
 }
 
-/// The upgrade of a cluster, unless it has ended.
+/// Returns the cluster's upgrade if one is in progress.
 pub(crate) fn running_upgrade(cluster: &Cluster) -> Option<&ClusterUpgrade> {
     cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.ended.is_none())
 }
 
-/// How far an upgrade is: `upgrade to v1.34.3: kubelets, 12 of 40 machines`.
+/// Formats an upgrade's progress, such as `upgrade to v1.34.3: kubelets, 12 of 40 machines`.
 fn upgrade_progress(upgrade: &ClusterUpgrade) -> String {
     let ClusterUpgrade { to, machines, machines_done, .. } = upgrade;
     let (version, stage) = upgrade.stages.last().map_or(("", ""), |stage| (&stage.version, &stage.name));
@@ -33,13 +33,13 @@ fn upgrade_progress(upgrade: &ClusterUpgrade) -> String {
     format!("upgrade to {to}{via}: {stage}{done}")
 }
 
-/// How far the cluster's upgrade is, and what its maintenance waits for.
+/// Returns lines with the cluster's upgrade progress and what its maintenance is waiting for.
 pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
     let waits = cluster.maintenance.iter().flat_map(|maintenance| &maintenance.waits).cloned();
     running_upgrade(cluster).map(upgrade_progress).into_iter().chain(waits).collect()
 }
 
-/// The section of `describe cluster`.
+/// Adds the maintenance section of `describe cluster`.
 pub(super) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
     let hours = super::spec(cluster).maintenance.join(", ");
     if cluster.maintenance.is_none() && hours.is_empty() {
@@ -68,12 +68,12 @@ pub(super) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
     fields.below("Fix", maintenance.next);
 }
 
-/// How far a machine's drain, reboot or upgrade is.
+/// Returns the current step of a machine's drain, reboot or upgrade.
 pub(crate) fn step(node: &Node) -> Step {
     node.maintenance.as_ref().map_or(Step::Idle, |maintenance| maintenance.step())
 }
 
-/// What is done with a machine now, if anything.
+/// Returns the machine's maintenance status message, if any.
 pub(super) fn doing(node: &Node) -> Option<&str> {
     node.maintenance.as_ref().map(|maintenance| maintenance.message.as_str()).filter(|message| !message.is_empty())
 }

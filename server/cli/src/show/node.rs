@@ -1,4 +1,4 @@
-//! Nodes.
+//! Formatting of nodes.
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
@@ -14,9 +14,9 @@ const COLUMNS: Columns = Columns {
     narrow: 6,
 };
 
-/// The table of `get nodes`.
+/// Builds the table for `get nodes`.
 pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
-    // The message has blanks and any length, so it is the last column of both tables.
+    // The message contains spaces and can be long, so it is always the last column.
     let mut table = Table::new(COLUMNS.all.split(' ').take(COLUMNS.count(wide)).chain(["MESSAGE"]));
     for node in nodes {
         let cells = COLUMNS.cut(wide, cells(node, now)).chain([message(node, now)]);
@@ -25,7 +25,7 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
     table
 }
 
-/// Why a machine is away, or else why it is in its phase.
+/// Returns why a machine is disconnected, or else why it is in its current phase.
 fn message(node: &Node, now: Timestamp) -> String {
     match node.away.as_ref().zip(away_reason(node)) {
         Some((away, reason)) => format!("away for {}: {reason}", age(away.since.as_ref(), now)),
@@ -36,18 +36,18 @@ fn message(node: &Node, now: Timestamp) -> String {
     }
 }
 
-/// Returns the first False condition of a node whose phase shows nothing wrong.
+/// Returns the first `False` condition of a node whose phase is Ready.
 fn failed_condition(node: &Node) -> Option<&Condition> {
     node.conditions.iter().find(|it| it.status() == Status::False).filter(|_| node.phase() == Phase::Ready)
 }
 
-/// Of a machine that is Ready: what its maintenance does.
+/// Returns the maintenance status message of a Ready machine.
 fn in_maintenance(node: &Node) -> Option<&str> {
     super::maintenance::doing(node).filter(|_| node.phase() == Phase::Ready)
 }
 
-/// Why a machine is in its phase, without the command at its end. For places that show a command,
-/// a button or a key beside it. Not yet safe for a terminal.
+/// Returns why a machine is in its phase, without the trailing suggested command, for views that
+/// show a command or button separately. The result is not escaped for the terminal.
 pub(crate) fn phase_reason(node: &Node) -> &str {
     let separator = match node.phase() {
         Phase::PendingApproval => ", ",
@@ -82,24 +82,24 @@ fn cells(node: &Node, now: Timestamp) -> [String; 14] {
     ]
 }
 
-/// What a node is called: its name, or its id as long as it has none.
+/// Returns the node's name, or its ID if it has no name yet.
 pub(crate) fn label(node: &Node) -> &str {
     if node.name.is_empty() { &node.id } else { &node.name }
 }
 
-/// The host name that a node's machine claims, if that is not the node's name anyway.
+/// Returns the machine's reported host name if it differs from the node's name.
 pub(crate) fn other_host_name(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| &facts.hostname);
     host.filter(|host| !node.name.is_empty() && **host != node.name).map(|host| plain(host)).unwrap_or_default()
 }
 
-/// `node/ID`.
+/// Returns the node's resource name, `node/ID`.
 pub(crate) fn node_name(node: &Node) -> String {
     format!("node/{}", node.id)
 }
 
-/// The phase, with the mark of a rehearsal where it could be taken for a real result. Of a machine
-/// that is away only the last phase is known.
+/// Formats the phase, marking simulated results that could be mistaken for real ones. For a
+/// disconnected machine, shows the last known phase.
 pub(crate) fn shown_phase(node: &Node) -> String {
     if node.away.is_some() {
         return format!("Away (was {})", node.phase().as_str_name());
@@ -109,10 +109,10 @@ pub(crate) fn shown_phase(node: &Node) -> String {
     format!("{}{mark}", node.phase().as_str_name())
 }
 
-/// The phase, with what else a list should show at once.
+/// Formats the phase for a table, with a suffix for a missing agent or a refused token.
 fn phase_in_table(node: &Node) -> String {
     let mark = match &node.facts {
-        // Its agent was started with --once.
+        // The agent was started with `--once`.
         _ if node.phase() == Phase::Ready && !node.connected && node.away.is_none() => " (no agent)",
         Some(facts) if node.phase() == Phase::PendingApproval && !facts.refused_token.is_empty() => " (token refused)",
         _ => "",
@@ -132,7 +132,7 @@ fn paint(node: &Node) -> Paint {
     }
 }
 
-/// All that is known of a node, without its events.
+/// Builds the `describe node` output, without events.
 pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
     let mut fields = Fields::default();
     let yes = |is: bool| if is { "yes" } else { "no" };
@@ -175,7 +175,8 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
     fields
 }
 
-/// The node's certificate requests, each with its bootstrap token and the decision about it.
+/// Adds a section with the node's certificate requests, each with its bootstrap token and the
+/// decision on it.
 fn requests(fields: &mut Fields, node: &Node) {
     if node.requests.is_empty() {
         return;
@@ -214,7 +215,7 @@ fn certificate(node: &Node) -> String {
     }
 }
 
-/// What a machine says about itself: its facts, and its preflight report if it has sent one.
+/// Adds the machine's self-reported facts and, if it has sent one, its preflight report.
 pub(crate) fn claims(fields: &mut Fields, node: &Node) {
     let title = format!("Claimed by the machine (revision {})", node.facts_revision);
     let facts = node.facts.as_ref().map(|facts| (title, facts.rows()));

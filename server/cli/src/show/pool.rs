@@ -1,5 +1,5 @@
-//! Parts of clusters that have their own lists: pools and permits. A node holds a permit during a
-//! step that only one node may do at a time.
+//! Formatting of pools and permits. A node holds a permit during a step that only one node may
+//! perform at a time.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, Pool};
@@ -12,19 +12,19 @@ use crate::console::{Paint, Table, age};
 const COLUMNS: Columns =
     Columns { all: "CLUSTER NAME ROLE COUNT ADMISSION NAMED-NODES CERTIFICATES DISCOVERY MATCH", narrow: 6 };
 
-/// A pool and the cluster it is in.
+/// A pool and the name of its cluster.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct PoolItem {
     cluster: String,
     #[serde(flatten)]
     pool: Pool,
-    /// What applies if the pool itself says nothing.
+    /// The effective admission policy, inherited from the cluster if the pool sets none.
     #[serde(skip)]
     admission: Admission,
 }
 
 impl PoolItem {
-    /// The pools of all these clusters.
+    /// Lists the pools of all `clusters`.
     pub(crate) fn of_clusters(clusters: &[Cluster]) -> Vec<Self> {
         let items = clusters.iter().map(super::spec).flat_map(|spec| {
             let item =
@@ -34,18 +34,18 @@ impl PoolItem {
         items.collect()
     }
 
-    /// The pool itself.
+    /// Returns the pool's spec.
     pub(crate) fn pool(&self) -> &Pool {
         &self.pool
     }
 
-    /// `pool/CLUSTER/NAME`.
+    /// Returns the pool's resource name, `pool/CLUSTER/NAME`.
     pub(crate) fn name(&self) -> String {
         format!("pool/{}/{}", self.cluster, self.pool.name)
     }
 }
 
-/// The table of `get pools`.
+/// Builds the table for `get pools`.
 pub(crate) fn pool_table(items: &[PoolItem], wide: bool) -> Table {
     let mut table = COLUMNS.table(wide);
     for item in items {
@@ -62,7 +62,7 @@ pub(crate) fn pool_table(items: &[PoolItem], wide: bool) -> Table {
             pool.selector.terms().join(","),
         ];
         let alarm = pool.unsafe_skip_ca_verification.then_some(Paint::Bad);
-        // Unsafe discovery is marked in the narrow table, too, on the pool's name.
+        // The narrow table has no discovery column, so highlight the pool's name instead.
         let column = if wide { "DISCOVERY" } else { "NAME" };
         table.row(COLUMNS.cut(wide, cells)).paint(column, alarm);
     }
@@ -71,7 +71,7 @@ pub(crate) fn pool_table(items: &[PoolItem], wide: bool) -> Table {
 
 const PERMIT_COLUMNS: Columns = Columns { all: "CLUSTER KIND HOLDER HELD WAITING GRANTS HOLDER-ID QUEUE", narrow: 6 };
 
-/// The table of `get permits`.
+/// Builds the table for `get permits`.
 pub(crate) fn permit_table(permits: &[Permit], wide: bool, now: Timestamp) -> Table {
     let mut table = PERMIT_COLUMNS.table(wide);
     for permit in permits {

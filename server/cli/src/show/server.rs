@@ -1,4 +1,4 @@
-//! Muster's own servers.
+//! Formatting of Muster servers.
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Server, server::State as ServerState};
@@ -11,15 +11,15 @@ const COLUMNS: Columns = Columns {
     narrow: 8,
 };
 
-/// Shown for a member's term, index or lag if the answering server does not know it.
+/// Placeholder for a member's term, index or lag when the responding server does not have it.
 const UNKNOWN: &str = "unknown";
 
-/// `server/ID`.
+/// Returns the server's resource name, `server/ID`.
 pub(crate) fn server_name(server: &Server) -> String {
     format!("server/{}", server.id)
 }
 
-/// The table of `server list` and `get servers`.
+/// Builds the table for `server list` and `get servers`.
 pub(crate) fn server_table(servers: &[Server], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for server in servers {
@@ -46,7 +46,8 @@ fn cells(server: &Server, now: Timestamp) -> [String; 13] {
     ]
 }
 
-/// A member's term, index or lag. Empty for a server that is not a member.
+/// Formats a member's term, index or lag. Returns an empty string for a server that is not a
+/// member.
 fn place(server: &Server, number: Option<u64>) -> String {
     match number {
         Some(number) => number.to_string(),
@@ -68,7 +69,7 @@ fn paint(server: &Server) -> Option<Paint> {
     }
 }
 
-/// The screen of `describe server`.
+/// Builds the `describe server` output.
 pub(crate) fn server_fields(server: &Server) -> Fields {
     let mut fields = Fields::default();
     let silence = |ms: u64| if ms < 1_000 { "just now".to_owned() } else { format!("{} ago", span(ms / 1_000)) };

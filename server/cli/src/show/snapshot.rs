@@ -1,4 +1,4 @@
-//! Snapshots of etcd.
+//! Formatting of etcd snapshots.
 
 use indicatif::HumanBytes;
 use jiff::Timestamp;
@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Cluster, EtcdSnapshot};
 
 use crate::console::{Table, age, stamp};
 
-/// The table of `cluster snapshot list`.
+/// Builds the table for `cluster snapshot list`.
 pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Table {
     let mut table = Table::new(["NUMBER", "TAKEN", "AGE", "NODE", "REVISION", "SIZE", "SERVERS"]);
     for snapshot in snapshots {
@@ -32,7 +32,8 @@ fn servers(snapshot: &EtcdSnapshot) -> String {
     if ids.is_empty() { "none".to_owned() } else { ids.join(",") }
 }
 
-/// `12m ago by cp1, on servers 1,2,3; 25 are kept`, and why no new one comes.
+/// Summarizes the latest snapshot, such as `12m ago by cp1, on servers 1,2,3; 25 kept`, followed by
+/// any problem that prevents new ones.
 pub(crate) fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
     let Some(all) = &cluster.snapshots else { return String::new() };
     let newest = match all.items.iter().rfind(|snapshot| !snapshot.servers.is_empty()) {

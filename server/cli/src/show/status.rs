@@ -1,4 +1,4 @@
-//! The one screen of `muster status`.
+//! The output of `muster status`.
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{CertificateExpiry, Status};
@@ -8,10 +8,10 @@ use crate::console::{Table, span};
 use crate::exit::Exit;
 use crate::verdict::Verdict;
 
-/// The most problems that `muster status` prints for people.
+/// Maximum number of problems in the human-readable output of `muster status`.
 const PROBLEMS_SHOWN: usize = 10;
 
-/// What the exit code of `muster status` tells.
+/// Returns the exit code of `muster status`.
 pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
     if status.sealed {
         Exit::Sealed
@@ -24,7 +24,7 @@ pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
     }
 }
 
-/// The sentence, and below it each problem with its reason and what to type.
+/// Formats the health summary, followed by each problem with its reason and fix.
 pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     let mut lines = vec![verdict.sentence.clone()];
     for problem in verdict.problems.iter().take(PROBLEMS_SHOWN) {
@@ -36,7 +36,7 @@ pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     lines.join("\n") + "\n"
 }
 
-/// The screen.
+/// Builds the detail fields of `muster status`.
 pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
     let mut fields = Fields::default();
     let sealed = match (status.sealed, status.seal_reason.as_str()) {
@@ -103,7 +103,8 @@ fn expires_in(certificate: &CertificateExpiry, now: Timestamp) -> String {
     }
 }
 
-/// Clock skew is a common cause of "not yet valid". One second is within the noise of the call.
+/// Describes the clock skew between the server and this machine, a common cause of "not yet valid"
+/// errors. Up to 1 s is ignored as request latency.
 fn clock(status: &Status, now: Timestamp) -> String {
     let Some(server) = &status.server_time else { return String::new() };
     match server.seconds - now.as_second() {

@@ -1,4 +1,4 @@
-//! The other tables and screens, to the letter.
+//! Tests of the exact output for resources other than nodes.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, ClusterSpec, Discovery, Kubernetes, Pool, Role};
@@ -50,7 +50,7 @@ fn mk_cluster() -> Cluster {
 }
 
 #[test]
-fn clusters_show_how_many_are_ready_of_how_many() {
+fn cluster_table_shows_ready_and_desired_counts() {
     assert_eq!(
         cluster_table(&[mk_cluster()], false, now()).render(false),
         "NAME   VERSION   ENDPOINT        CONTROL-PLANES   WORKERS   AGE    HEALTH\n\
@@ -80,7 +80,7 @@ fn conditions_and_reported_versions_are_shown() {
 }
 
 #[test]
-fn a_cluster_is_described_with_pins_warnings_and_pools() {
+fn cluster_description_includes_pins_warnings_and_pools() {
     assert_eq!(
         cluster_fields(&mk_cluster(), jiff::Timestamp::UNIX_EPOCH).render(),
         "Name:             prod\n\
@@ -113,7 +113,7 @@ fn pools_inherit_admission_and_unsafe_discovery_is_red() {
 }
 
 #[test]
-fn tokens_show_time_left_and_never_a_secret() {
+fn token_table_shows_time_left_without_secrets() {
     let token = Token {
         id: "abcd1234".into(),
         cluster: "prod".into(),
@@ -144,7 +144,7 @@ fn tokens_show_time_left_and_never_a_secret() {
 }
 
 #[test]
-fn permits_show_who_holds_and_how_many_wait() {
+fn permit_table_shows_holder_and_waiting_count() {
     let held = Permit {
         cluster: "prod".into(),
         kind: "etcd-join".into(),
@@ -164,7 +164,7 @@ fn permits_show_who_holds_and_how_many_wait() {
 }
 
 #[test]
-fn events_name_the_node_or_else_its_id() {
+fn event_table_shows_node_name_or_id() {
     let event = |name: &str| Event {
         sequence: 7,
         at: at(90),
@@ -204,7 +204,7 @@ fn mk_status() -> Status {
 }
 
 #[test]
-fn the_status_is_one_screen() {
+fn status_output_matches_expected_layout() {
     assert_eq!(
         status_fields(&mk_status(), now()).render(),
         "Fleet:            f1\n\
@@ -228,7 +228,7 @@ fn the_status_is_one_screen() {
 }
 
 #[test]
-fn the_exit_code_of_status_tells_seal_and_leader() {
+fn status_exit_code_reflects_seal_and_leader() {
     assert_eq!(status_exit(&mk_status(), &crate::verdict::Verdict::default()), Exit::Done);
     assert_eq!(
         status_exit(&Status { leader_id: 0, ..mk_status() }, &crate::verdict::Verdict::default()),

@@ -1,4 +1,4 @@
-//! Tokens: their public part, never the secret.
+//! Formatting of tokens. Only their public part is shown, never the secret.
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Token, token::State as TokenState};
@@ -9,12 +9,13 @@ use crate::console::{Paint, Table, age, span};
 const COLUMNS: Columns =
     Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
 
-/// The remaining and the initial number of uses. Empty for a token without such a limit.
+/// Formats the remaining and initial number of uses. Returns an empty string for a token without a
+/// use limit.
 pub(crate) fn uses(token: &Token) -> String {
     if token.uses == 0 { String::new() } else { format!("{}/{}", token.uses_left, token.uses) }
 }
 
-/// The table of `get tokens`.
+/// Builds the table for `get tokens`.
 pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
     for token in tokens {
@@ -40,7 +41,7 @@ pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table
     table
 }
 
-/// The time left, not the expiry date, so that an expired token can't look valid.
+/// Formats the time left rather than the expiry date, so that an expired token cannot look valid.
 fn ttl(token: &Token, now: Timestamp) -> String {
     match &token.expires {
         None => "never".to_owned(),

@@ -1,17 +1,18 @@
-//! How many servers a fleet can lose, in words.
+//! Describes how many voter failures a fleet can tolerate.
 
 use muster_proto::admin::v1::{Server, server::State as ServerState};
 
-/// How many voters a fleet has, and how many of them answer.
+/// The number of voters in a fleet, and how many of them are reachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Voters {
     count: usize,
-    /// Only the leader knows: `None` if it was not reached.
+    /// Number of reachable voters. Only the leader has this information, so it is `None` if no
+    /// leader was reached.
     answering: Option<usize>,
 }
 
 impl Voters {
-    /// Those that vote now.
+    /// Counts the current voters among `servers`.
     pub(crate) fn of(servers: &[Server]) -> Self {
         let voters = || servers.iter().filter(|server| server.role == "voter");
         let is_known = voters().all(|server| server.state() != ServerState::Unknown);
@@ -19,24 +20,25 @@ impl Voters {
         Self { count: voters().count(), answering }
     }
 
-    /// The voters after server `promoted` has been promoted, assuming that all of them answer.
+    /// Counts the voters after server `promoted` is promoted, assuming that all of them are
+    /// reachable.
     pub(crate) fn after_promotion(servers: &[Server], promoted: u64) -> Self {
         let count = servers.iter().filter(|server| server.wanted == "voter" || server.id == promoted).count();
         Self { count, answering: Some(count) }
     }
 
-    /// How many more of the `answering` voters may fail before the quorum is lost; `None` if it is
-    /// lost already.
+    /// Returns how many more of the `answering` voters can fail before quorum is lost, or `None` if
+    /// it is already lost.
     fn spare(self, answering: usize) -> Option<usize> {
         answering.checked_sub(self.count / 2 + 1)
     }
 
-    /// A warning with advice, if the set of voters could be better.
+    /// Returns a warning with advice if the fleet's fault tolerance should be improved.
     pub(crate) fn warning(self) -> Option<String> {
         self.advice().map(|(what, fix)| format!("{what}; {fix}"))
     }
 
-    /// The warning and the advice, separately.
+    /// Like `warning`, but returns the warning and the advice separately.
     pub(crate) fn advice(self) -> Option<(String, String)> {
         let (count, answering) = (self.count, self.answering?);
         let more = "muster server promote makes one more of the servers a voter";
@@ -59,7 +61,7 @@ impl Voters {
         Some((what, fix.to_owned()))
     }
 
-    /// The same in a few words, for `muster status`; for a single server, too.
+    /// Briefly summarizes the fault tolerance for `muster status`, including for a single server.
     pub(crate) fn summary(self) -> String {
         let Some(answering) = self.answering else {
             return format!("{}: no leader was reached that knows how many of them answer", self.count);
@@ -90,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn two_voters_even_numbers_and_the_last_one_that_can_be_spared_are_warned_of() {
+    fn even_voter_counts_and_no_spare_voter_produce_warnings() {
         let warnings = |count, lost| mk_voters(count, lost).warning().unwrap_or_default();
         for (count, lost) in [(0, 0), (1, 0), (3, 0), (5, 0), (5, 1)] {
             assert_eq!(warnings(count, lost), "", "{count} {lost}");
@@ -105,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn the_summary_says_what_can_still_be_lost() {
+    fn summary_reports_remaining_fault_tolerance() {
         let summary = |count, lost| mk_voters(count, lost).summary();
         assert!(summary(1, 0).contains("muster backup"));
         assert_eq!(summary(2, 0), "2: if one more is lost, the fleet stops");

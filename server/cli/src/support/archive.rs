@@ -1,4 +1,4 @@
-//! The file itself: tar with gzip, readable by its owner alone.
+//! Writes the support bundle as a gzipped tar file that only its owner can read.
 
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
@@ -11,13 +11,13 @@ use super::{Bundle, WHAT};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 
-/// The folder that the archive unpacks to.
+/// The directory that the archive unpacks into.
 const FOLDER: &str = "muster-support";
 
-/// Writes the archive and gives its size.
+/// Writes the archive and returns its size in bytes.
 ///
 /// # Errors
-/// If the name is taken, or the disk refuses.
+/// Fails if `path` already exists or cannot be written.
 pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64, Failure> {
     let written = new_file::begin(path).and_then(|file| fill(file, bundle, now)).and_then(|file| {
         let bytes = file.as_file().metadata()?.len();
@@ -26,10 +26,10 @@ pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64,
     written.map_err(|error| failed(path, &error))
 }
 
-/// Writes a text file that belongs to the archive but is not to be sent.
+/// Writes a companion text file that stays local instead of being sent with the archive.
 ///
 /// # Errors
-/// As [`write`].
+/// See [`write`].
 pub(super) fn write_text(path: &Path, text: &str) -> Result<(), Failure> {
     let written = new_file::begin(path).and_then(|mut file| {
         file.write_all(text.as_bytes())?;

@@ -1,5 +1,5 @@
-//! What goes into the archive. A part that can't be collected is listed as missing; it is never an
-//! error.
+//! Collects the contents of a support bundle. A part that cannot be collected is listed as missing
+//! instead of causing an error.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -26,10 +26,10 @@ use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
 use crate::show::{Fields, claims, label};
 
-/// How much of a log is taken: lines from the journal, or bytes from a file.
+/// Limits on the collected log: lines from the journal, or bytes from a file.
 const LOG_LINES: &str = "--lines=10000";
 const LOG_BYTES: u64 = 4 << 20;
-/// The most failed machines whose kubeadm output is collected.
+/// Maximum number of failed machines whose kubeadm output is collected.
 const FAILED_MAX: usize = 20;
 
 pub(super) fn diagnosis(diagnosis: &Diagnosis, bundle: &mut Bundle) -> Result<(), Failure> {
@@ -79,7 +79,8 @@ pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, b
     }
 }
 
-/// The end of a log, in whole lines: half of a secret would not be recognised as one.
+/// Reads the end of a log file, keeping only whole lines because a truncated secret would escape
+/// redaction.
 pub(super) fn last_of(path: &Path) -> Result<String, String> {
     let read = || {
         let mut file = File::open(path)?;
@@ -94,7 +95,8 @@ pub(super) fn last_of(path: &Path) -> Result<String, String> {
     read().map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// The log from the journal, without the journal's prefix, which names the host.
+/// Reads the server's log from the journal, without the journal's prefix, which contains the host
+/// name.
 fn journal() -> Result<String, String> {
     const INSTEAD: &str = "name a file with --log-file";
     let asked =
@@ -109,8 +111,8 @@ fn journal() -> Result<String, String> {
     Ok(text)
 }
 
-/// Collects the fleet's data. Returns the lists that could not be fetched, whose names `names`
-/// therefore does not know.
+/// Collects the fleet's data. Returns the lists that could not be fetched, whose entries are
+/// therefore missing from `names`.
 pub(super) async fn fleet(
     answers: &Measurements,
     bundle: &mut Bundle,
@@ -148,7 +150,7 @@ fn document<T: Serialize>(kind: &'static str, message: &T) -> Result<String, Fai
     json_pretty(&Document::new(kind, message))
 }
 
-/// The number of the server on a host, or else the host.
+/// Returns the ID of the server on `host`, or `host` itself if there is none.
 fn server_on(fleet: &Fleet, host: &str) -> String {
     let is_there = |url: &String| address::parse(url).is_ok_and(|uri| host_and_port(&uri).0 == host);
     let mut servers = fleet.status.iter().flat_map(|status| &status.servers);
@@ -156,7 +158,7 @@ fn server_on(fleet: &Fleet, host: &str) -> String {
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
-/// The HTTP URLs of all servers: the voters' boot URLs, and the same port on each learner.
+/// Returns the HTTP URLs of all servers: the voters' boot URLs, and the same port on each learner.
 fn http_urls(status: &Status) -> Vec<String> {
     let port = status.boot_urls.first().and_then(|url| url.rsplit(':').next());
     let learners = status.servers.iter().filter(|server| server.role == "learner");
@@ -165,8 +167,8 @@ fn http_urls(status: &Status) -> Vec<String> {
     status.boot_urls.iter().cloned().chain(learners).collect()
 }
 
-/// Collects health and metrics of every server. They are plain HTTP, and often not reachable from
-/// an operator's machine.
+/// Collects the health and metrics pages of every server. They use plain HTTP and are often
+/// unreachable from a user's machine.
 async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     let ask = async |url: &String| {
         let uri = address::parse(url.trim_start_matches("http://")).map_err(|failure| failure.message)?;
@@ -221,15 +223,14 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Adds the lists that the diagnosis does not need. Returns the operators, if they could be
-/// fetched.
+/// Adds the lists that the diagnosis does not fetch. Returns the users, if they could be fetched.
 async fn more_lists(
     session: &Session,
     fleet: &Fleet,
     bundle: &mut Bundle,
     names: &mut Names,
 ) -> Result<Option<Vec<Operator>>, Failure> {
-    /// Fetches one list and puts it into a file.
+    /// Fetches one list and adds it to the bundle as a file.
     async fn list<T: Serialize>(
         session: &Session,
         bundle: &mut Bundle,
@@ -266,7 +267,7 @@ async fn more_lists(
     .await?;
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
-        // Names of machines may be the same in two clusters.
+        // Node names can repeat across clusters, so the file is named by ID.
         let what = format!("what kubeadm said on {}", label(node));
         match said_on(session, node).await {
             Ok(lines) => bundle.add(format!("nodes/{}.log", node.id), what, lines),

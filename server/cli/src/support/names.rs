@@ -1,5 +1,5 @@
-//! Replaces private data by stand-ins: names, addresses, serial numbers. The same value gets the
-//! same stand-in everywhere.
+//! Replaces names, addresses and serial numbers with pseudonyms. The same value always gets the
+//! same pseudonym.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
@@ -18,7 +18,7 @@ use crate::doctor::host::HostLook;
 use crate::environment::Environment;
 use crate::show;
 
-/// Common words that are never replaced, even if something has such a name.
+/// Common words that are never replaced, even if a resource has such a name.
 const ORDINARY: [&str; 10] = [
     "muster",
     "muster-operator",
@@ -31,10 +31,10 @@ const ORDINARY: [&str; 10] = [
     "true",
     "false",
 ];
-/// The most segments of one name. An IPv6 address has eight, and host names rarely have more.
+/// Maximum number of segments in one name. An IPv6 address has 8, and host names rarely have more.
 const SEGMENTS_MAX: usize = 12;
 
-/// What has a stand-in.
+/// The mapping from private values to their pseudonyms.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     stand_ins: HashMap<String, String>,
@@ -42,7 +42,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// Learns the names that are used in a fleet.
+    /// Registers the names used in a fleet.
     pub(super) fn learn(&mut self, fleet: &Fleet, operators: &[Operator]) {
         for cluster in &fleet.clusters {
             let spec = show::spec(cluster);
@@ -77,7 +77,8 @@ impl Names {
         people.for_each(|operator| self.add("operator", &operator.name));
         let of_events = fleet.events.iter().filter_map(reasons::of_event);
         for reason in of_events.chain(fleet.nodes.iter().filter_map(reasons::of_node)) {
-            // Every form that the reason has in text and in JSON after secrets were removed.
+            // Register each form that the reason can take in text and JSON after secrets are
+            // redacted.
             let json = serde_json::Value::from(reason).to_string();
             for form in [reason, &plain(reason), &json] {
                 self.add("reason", &without(form));
@@ -85,7 +86,7 @@ impl Names {
         }
     }
 
-    /// Learns the machines that tokens are for.
+    /// Registers the node names and selector values of `tokens`.
     pub(super) fn learn_tokens(&mut self, tokens: &[Token]) {
         for token in tokens {
             self.add("node", &token.node_name);
@@ -93,13 +94,13 @@ impl Names {
         }
     }
 
-    /// Learns the values of a selector, whose machine may not have enrolled yet.
+    /// Registers the values of a selector, whose machine may not have enrolled yet.
     fn add_selector(&mut self, selector: &Selector) {
         let Selector { hostname, uuid, serial, board_serial, asset, labels, .. } = selector.clone();
         self.add_claims(Facts { hostname, uuid, serial, board_serial, asset, labels, ..Facts::default() }.identities());
     }
 
-    /// Learns how this host and its user are called.
+    /// Registers the names of this host and the current user.
     pub(super) fn learn_host(&mut self, look: &HostLook, environment: &Environment) {
         self.add_host(&rustix::system::uname().nodename().to_string_lossy());
         if let HostLook::Server(host) = look {
@@ -111,7 +112,7 @@ impl Names {
 
     fn add_claims<'a>(&mut self, claims: impl Iterator<Item = (Identifies, &'a str)>) {
         for (identifies, claim) in claims.filter(|(identifies, _)| *identifies != Identifies::No) {
-            // As it will stand in texts and in JSON.
+            // Register each form that the value can take in text and JSON.
             for form in [claim, &plain(claim), serde_json::Value::from(claim).to_string().trim_matches('"')] {
                 match identifies {
                     Identifies::As(kind) => self.add(kind, form),
@@ -135,7 +136,7 @@ impl Names {
         }
     }
 
-    /// A host, and the domains that it is in.
+    /// Registers a host name and its parent domains.
     fn add_host(&mut self, host: &str) {
         if host.parse::<IpAddr>().is_ok() {
             return;
@@ -151,7 +152,7 @@ impl Names {
     }
 
     fn add(&mut self, kind: &'static str, name: &str) {
-        // Machines can claim any name. Replacing bare punctuation would destroy the text.
+        // Machines can report any name, and replacing bare punctuation would destroy the text.
         let name = name.trim_matches(|c| !is_letter(c));
         let is_number = name.len() < 4 && name.bytes().all(|byte| byte.is_ascii_digit());
         if !name.is_empty() && !is_number && !ORDINARY.contains(&name) && !self.stand_ins.contains_key(name) {
@@ -167,10 +168,12 @@ impl Names {
         stand_in
     }
 
-    /// The text with stand-ins, and without certificates, which have names in them.
+    /// Replaces private values in `text` with pseudonyms, and removes certificates because they
+    /// contain names.
     pub(super) fn hide(&mut self, text: &str) -> String {
         let mut text = without_pem(text, "CERTIFICATE");
-        // Serial numbers may have any characters; words are looked for below.
+        // Replace names with unusual characters, such as serial numbers, first. Ordinary words are
+        // matched below.
         let odd = |name: &&String| name.contains(|c: char| !is_part(c));
         let mut odd: Vec<String> = self.stand_ins.keys().filter(odd).cloned().collect();
         odd.sort_by_key(|name| std::cmp::Reverse(name.len()));
@@ -195,8 +198,8 @@ impl Names {
         out
     }
 
-    /// The stand-in and length of the longest known name at the start of `text`. If there is none,
-    /// the length of its first word.
+    /// Returns the pseudonym and length of the longest known name at the start of `text`, or `None`
+    /// and the length of the first word.
     fn longest(&mut self, text: &str) -> (Option<String>, usize) {
         let mut ends = Vec::new();
         let mut inside = false;
@@ -228,7 +231,7 @@ impl Names {
         Some(self.make(kind, word))
     }
 
-    /// What each stand-in means, a line for each.
+    /// Lists each pseudonym with its original value, one per line.
     pub(super) fn legend(&self) -> String {
         let mut lines: Vec<_> = self.stand_ins.iter().map(|(name, stand_in)| (stand_in, name)).collect();
         lines.sort_by_key(|(stand_in, _)| (stand_in.len(), *stand_in));
@@ -240,7 +243,7 @@ impl Names {
     }
 }
 
-/// Replaces `name` by its stand-in wherever it is not part of a longer word.
+/// Replaces `name` with its pseudonym wherever it is not part of a longer word.
 fn replace_whole(text: &str, name: &str, stand_in: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut done = 0;
@@ -268,7 +271,8 @@ fn is_part(c: char) -> bool {
     is_letter(c) || matches!(c, '-' | '.' | ':' | '_')
 }
 
-/// Recognises IP addresses, MACs and UUIDs by their form. Loopback addresses are not private.
+/// Recognizes IP addresses, MAC addresses and UUIDs by their format. Loopback addresses are not
+/// considered private.
 fn kind_of(word: &str) -> Option<&'static str> {
     let groups = |separator: char, lengths: &[usize]| {
         let mut parts = word.split(separator);
@@ -294,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_addresses_and_serials_have_the_same_stand_in_everywhere() {
+    fn same_value_always_gets_same_pseudonym() {
         let facts = Facts {
             hostname: "n7.rack2.example.org".into(),
             serial: "CN 7/1.3".into(),
@@ -321,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_that_identifies_is_hidden_in_rows_and_in_json_whatever_its_form() {
+    fn identifying_facts_are_hidden_in_text_and_json() {
         let facts = Facts {
             uuid: "secret7".into(),
             asset: "secret\u{7}\"8".into(),
@@ -339,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_with_a_strange_name_does_not_bring_the_names_of_others_back() {
+    fn unusual_host_name_does_not_expose_other_names() {
         let named = |name: &str, hostname: &str| Node {
             name: name.into(),
             facts: Some(Facts { hostname: hostname.into(), ..Facts::default() }.into()),

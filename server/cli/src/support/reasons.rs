@@ -1,5 +1,5 @@
-//! Finds the free text of `--reason` in the servers' messages. `tests/tests/scenarios/free_text.rs`
-//! checks this against a real server.
+//! Extracts the user-supplied `--reason` text from server messages.
+//! `tests/tests/scenarios/free_text.rs` checks this against a real server.
 
 use muster_proto::admin::v1::{Event, Node, event::Reason};
 use muster_proto::enrolment::v1::Phase;
@@ -14,7 +14,7 @@ pub(super) fn of_event(event: &Event) -> Option<&str> {
     }
 }
 
-/// A node keeps its reason for longer than events are kept.
+/// Extracts the reason from a node's message, which outlives the corresponding event.
 pub(super) fn of_node(node: &Node) -> Option<&str> {
     match node.phase() {
         Phase::Locked | Phase::Denied => written(node.message.rsplit_once("; ")?.0),
@@ -22,7 +22,7 @@ pub(super) fn of_node(node: &Node) -> Option<&str> {
     }
 }
 
-/// The reason, unless it is one of the default texts for "no reason given".
+/// Returns `reason` unless it is one of the default texts used when no reason was given.
 fn written(reason: &str) -> Option<&str> {
     let none = ["no reason given", "by an operator", "locked by an operator", "removed by an operator"];
     (!none.contains(&reason)).then_some(reason)

@@ -1,22 +1,22 @@
-//! Removes secrets from texts. Servers do not send or log secrets; this is for text that people and
-//! other programs wrote.
+//! Redacts secrets from text. Muster's servers never send or log secrets; this covers text written
+//! by users and other software.
 
 use std::sync::LazyLock;
 
 use regex::Regex;
 use serde_json::Value;
 
-/// What replaces a removed value.
+/// The placeholder for a redacted value.
 const MARK: &str = "(left out)";
-/// A field whose name contains one of these words holds a secret.
+/// A field whose name contains one of these words is treated as a secret.
 const SECRET_WORDS: [&str; 5] = ["token", "password", "passwd", "secret", "key"];
 
-/// Patterns of secrets. The captured groups are kept, so that a reader sees what kind of value was
-/// there.
+/// Patterns that match secrets. Capture groups are kept, so that a reader can see what kind of
+/// value was redacted.
 static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let mut patterns = Vec::new();
-    // `password=…`, `"clientSecret": "…"`, `--token …`, also in JSON within JSON. Of a token the
-    // public id stays.
+    // `password=…`, `"clientSecret": "…"` and `--token …`, including in nested JSON strings. A
+    // token's public ID is kept.
     for (name, public) in [
         ("(?i:password|passwd|passphrase|secret|api[-_]?key)", ""),
         ("(?i:token)", r"(?:mst-[a-z0-9]{8}-|[a-z0-9]{6}\.)?"),
@@ -31,25 +31,25 @@ static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
             patterns.push(format!("({before}{quote}{public}){value}"));
         }
     }
-    // Headers of HTTP, up to the end of the line or the quote.
+    // HTTP headers, up to the end of the line or the closing quote.
     patterns
         .push(r#"((?i:authorization|cookie)\\*["']?[ \t]*[:=][ \t]*\\*["']?)(?:[^"'\\\r\n]|\\[^"'nr])+"#.to_owned());
     patterns.push(r"((?i:bearer)[ \t]+)[\w.~+/=-]{16,}".to_owned());
-    // JSON Web Tokens, which service accounts have, and PEM in base64, as in a kubeconfig.
+    // JSON Web Tokens, as used by service accounts, and base64-encoded PEM, as in a kubeconfig.
     patterns.push(r"(eyJ)[\w-]{10,}[\w.-]*".to_owned());
     patterns.push(r"(LS0tLS1CRUdJTi)[\w+/=]+".to_owned());
-    // Tokens of Muster, also cut off ones, and of kubeadm.
+    // Muster tokens, including truncated ones, and kubeadm bootstrap tokens.
     patterns.push(r"(mst-[a-z0-9]{8}-)[A-Za-z0-9.-]+".to_owned());
     patterns.push(r"((?:\b|\\[a-z])[a-z0-9]{6}\.)[a-z0-9]{16}\b".to_owned());
-    // `://user:password@host`. The last @ counts. A password may have a slash in it: only a port
-    // ends before one.
+    // `://user:password@host`, up to the last `@`. A password may contain a slash, so only a
+    // numeric port is taken to end at one.
     let (any, no_slash) = (r#"(?:[^\s"'<>\\]|\\[^nrt"'])"#, r#"(?:[^\s"'<>\\/?#]|\\[^nrt"'])"#);
     let with_password = format!(r#"[^\s"'<>\\/?#@:\[]*:[0-9]*[^\s"'<>\\/?#@0-9]{any}*"#);
     patterns.push(format!("(://)(?:{with_password}|{no_slash}+)(@)"));
     patterns.iter().map(|pattern| Regex::new(pattern).expect("constants, and a test uses them")).collect()
 });
 
-/// The text without private keys, tokens, and passwords.
+/// Redacts private keys, tokens and passwords from `text`.
 pub(super) fn without(text: &str) -> String {
     let mut text = without_pem(text, "PRIVATE KEY");
     for secret in SECRETS.iter() {
@@ -58,16 +58,16 @@ pub(super) fn without(text: &str) -> String {
     text
 }
 
-/// If `from` starts with the letter of an escape such as `\n`, returns that letter and the rest,
-/// where a new word begins. Otherwise `None`.
+/// If `from` starts with the letter of a backslash escape, splits it into that letter and the rest,
+/// where a new word begins.
 pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a str)> {
     let backslashes = before.bytes().rev().take_while(|byte| *byte == b'\\').count();
     let letter = from.chars().next().map_or(0, char::len_utf8);
     (backslashes % 2 == 1).then(|| from.split_at(letter))
 }
 
-/// The text without the bodies of PEM blocks of one kind, also if line ends are escaped as in JSON.
-/// For a truncated block, everything that may belong to it is removed.
+/// Redacts the bodies of all PEM blocks of `kind`, even if newlines are escaped as in JSON. For a
+/// truncated block, everything that may belong to it is removed.
 pub(super) fn without_pem(text: &str, kind: &str) -> String {
     let edge = format!("{kind}-----");
     let mut out = String::with_capacity(text.len());
@@ -93,12 +93,12 @@ pub(super) fn without_pem(text: &str, kind: &str) -> String {
     out
 }
 
-/// Replaces the values of fields with secret-like names, in kubeadm's free-form configuration.
+/// Redacts the values of fields with secret-like names in kubeadm's free-form configuration.
 pub(super) fn mark(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(mark),
         Value::Object(fields) => {
-            // `{name: oidc-client-secret, value: …}`, kubeadm's form of a flag.
+            // kubeadm represents a flag as `{name: oidc-client-secret, value: …}`.
             if fields.get("name").and_then(Value::as_str).is_some_and(is_secret)
                 && let Some(value) = fields.get_mut("value")
             {
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_keys_and_passwords_go_wherever_they_stand_and_what_is_public_stays() {
+    fn secrets_are_redacted_and_public_parts_kept() {
         let token = format!("mst-abcdefgh-{}", "k7".repeat(20));
         for (text, left) in [
             (format!("used {token}."), "used mst-abcdefgh-(left out)".to_owned()),
@@ -148,15 +148,15 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_left_of_a_secret_in_any_of_the_forms_that_people_and_programs_write() {
+    fn secrets_are_redacted_in_all_common_formats() {
         for text in [
-            // Users and passwords in URLs.
+            // Credentials in URLs.
             "redis://:hunter2@cache:6379/0",
             "https://ann:hun@hunter2@proxy",
             "https://ann:hun/hunter2@proxy/x",
             "postgres://ann:2222hunter2@db, next",
             r#"{"proxy":"http://ann:hun\\hunter2@proxy"}"#,
-            // What is called a secret.
+            // Values with secret-like names.
             "password=hunter2 user=ann",
             "DB_PASSWORD: hunter2",
             "passphrase = \"correct \\\" hunter2\"",
@@ -171,7 +171,7 @@ mod tests {
             "sent bearer hunter2hunter2hunter2",
             "got eyJhbGciOiJSUzI1NiIsImtpZCI6IjEifQ.eyJzdWIiOiJhIn0.hunter2",
             "client-key-data: LS0tLS1CRUdJTiBFQyBQUklWQVRFhunter2==",
-            // Cut off.
+            // Truncated secrets.
             "kubeadm join --token abcdef.hunter2",
             "the token mst-abcdefgh-hunter2",
             "-----BEGIN RSA PRIVATE KEY-----\nhunter2",
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_looks_like_a_secret_stays() {
+    fn text_resembling_secrets_is_kept() {
         for text in [
             "docker-pullable://registry.example:5000/etcd@sha256:0011",
             "https://[2001:db8::1]:9445/ and ann@example.org",
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_kubeadm_field_calls_a_secret_is_marked() {
+    fn secret_kubeadm_fields_are_redacted() {
         let mut fields = serde_json::json!({
             "cluster": { "apiServer": { "extraArgs": [
                 { "name": "oidc-client-secret", "value": "s3" },

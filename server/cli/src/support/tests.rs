@@ -17,7 +17,7 @@ async fn make(args: &SupportArgs) -> (Result<Exit, Failure>, String, String) {
 }
 
 #[tokio::test]
-async fn where_hardly_anything_can_be_had_the_archive_has_that_and_says_what_is_missing() {
+async fn bundle_without_fleet_lists_missing_parts() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     std::fs::write(&log, format!("token mst-abcdefgh-{}\n", "k".repeat(43))).unwrap();
@@ -42,7 +42,7 @@ async fn where_hardly_anything_can_be_had_the_archive_has_that_and_says_what_is_
 }
 
 #[tokio::test]
-async fn where_the_fleet_does_not_send_its_names_an_anonymous_archive_says_that_it_may_have_them() {
+async fn anonymous_bundle_warns_when_names_are_unavailable() {
     let folder = tempfile::tempdir().unwrap();
     let args = SupportArgs { anonymous: true, ..mk_args(folder.path().join("a.tar.gz")) };
     let (outcome, printed, said) = make(&args).await;
@@ -53,7 +53,7 @@ async fn where_the_fleet_does_not_send_its_names_an_anonymous_archive_says_that_
 }
 
 #[test]
-fn a_log_that_is_cut_has_whole_lines() {
+fn truncated_log_keeps_only_whole_lines() {
     let folder = tempfile::tempdir().unwrap();
     let log = folder.path().join("log");
     let half = "abcdef.0123";
@@ -63,7 +63,7 @@ fn a_log_that_is_cut_has_whole_lines() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_there_is_left_alone() {
+async fn existing_file_is_not_overwritten() {
     let folder = tempfile::tempdir().unwrap();
     let args = SupportArgs { anonymous: true, ..mk_args(folder.path().join("a.tar.gz")) };
     for taken in ["a.tar.gz", "a.tar.gz.names"] {

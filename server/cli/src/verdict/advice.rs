@@ -1,5 +1,5 @@
-//! What each reason of a cluster's conditions means, and how to fix it. docs/conditions.md has the
-//! long form.
+//! Descriptions and fixes for each reason of a cluster condition. See `docs/conditions.md` for
+//! details.
 
 use muster_cluster::claim;
 use muster_cluster::condition::ClusterCondition as Type;
@@ -8,14 +8,14 @@ use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 use super::{Kind, Known, Problem, control_planes, some_of};
 use crate::show::{self, cluster_name};
 
-/// How to find out why a static Pod does not work.
+/// The hint for diagnosing a failing static Pod.
 pub(super) const INSPECT_PODS: &str =
     "on the machine: crictl ps -a, then crictl logs ID, and check its manifest in /etc/kubernetes/manifests";
 
-/// Describes a condition as a problem that needs a person.
+/// Converts a cluster condition into a problem with a description and a fix.
 pub(super) fn describe(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Problem {
     let name = cluster_name(cluster);
-    // A cluster chooses the names of its Nodes and members.
+    // Node and member names come from the cluster and are untrusted.
     let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
     let nodes = some_of(nodes.iter().map(String::as_str));
     let what = headline(kind, condition, &name, &nodes);

@@ -1,4 +1,4 @@
-//! Machines whose agent is away: one problem for each, or one for their pool.
+//! Problems for machines whose agent is disconnected: one per machine, or one for their pool.
 
 use muster_proto::admin::v1::{Node, away::How};
 
@@ -6,21 +6,21 @@ use super::machines::argument;
 use super::{Kind, Known, NAMED_MAX, Problem, Severity, control_planes, lasting, some_of};
 use crate::show::label;
 
-/// A machine that is away for this long needs a person, in seconds. A reboot takes less.
+/// Seconds after which a disconnected machine needs attention. A reboot takes less time.
 const PATIENCE_S: i64 = 5 * 60;
-/// So does a pool of which one machine in this many is away.
+/// A pool needs attention immediately if at least 1 in this many of its machines is disconnected.
 const POOL_SHARE: usize = 10;
-/// An agent connects anew within this, in seconds, as it does with each new certificate.
+/// Seconds that an agent needs to reconnect, as it does after each certificate renewal.
 const RECONNECTS_WITHIN_S: i64 = 2;
-/// An agent finds a server again within this after its own was gone, in seconds: it pauses for
-/// half a minute at most.
+/// Seconds that an agent needs to find a server after losing its own. Its backoff is at most 30 s.
 const RETURNS_WITHIN_S: i64 = 60;
-/// Machines that fell silent within this of each other went together, in seconds.
+/// Machines that stopped responding within this many seconds of each other are considered to have
+/// failed together.
 const TOGETHER_S: i64 = 60;
-/// After this long a machine is more likely scrapped than broken, in seconds.
+/// Seconds after which a disconnected machine is more likely decommissioned than broken.
 const GONE_S: i64 = 7 * 86_400;
 
-/// A machine that is away.
+/// A disconnected machine, with how and for how many seconds it has been disconnected.
 #[derive(Clone, Copy)]
 struct Missed<'a> {
     node: &'a Node,
@@ -29,13 +29,13 @@ struct Missed<'a> {
 }
 
 impl Missed<'_> {
-    /// Whether it may only be on its way to another server, or to the same one again.
+    /// Checks whether the agent may merely be reconnecting, to the same server or another one.
     fn may_be_moving(&self) -> bool {
         self.seconds < if self.how == How::Unseen { RETURNS_WITHIN_S } else { RECONNECTS_WITHIN_S }
     }
 }
 
-/// The problems of the machines of one pool that are away.
+/// Returns the problems for the disconnected machines of one pool.
 pub(super) fn of_pool(known: &Known<'_>, pool: &[&Node]) -> Vec<Problem> {
     let missed = pool.iter().filter_map(|node| {
         let away = node.away.as_ref().filter(|_| !super::maintenance::is_rebooting(known, node))?;
@@ -58,7 +58,7 @@ pub(super) fn of_pool(known: &Known<'_>, pool: &[&Node]) -> Vec<Problem> {
     problems
 }
 
-/// The kind, the reason, and the first thing to do.
+/// Returns the problem kind, reason and first suggested step for a type of disconnection.
 fn words(how: How) -> (Kind, &'static str, &'static str) {
     match how {
         How::Silent => (
@@ -84,9 +84,10 @@ fn words(how: How) -> (Kind, &'static str, &'static str) {
     }
 }
 
-/// What to type, with the removal first for a machine that has long been away.
+/// Returns the suggested fix. For a machine that has long been disconnected, removal is suggested
+/// first.
 fn advice(known: &Known<'_>, one: &Missed<'_>, look: &str) -> String {
-    // The fleet refuses to remove that one.
+    // The fleet refuses to remove a cluster's only control plane.
     if one.node.only_control_plane {
         return format!("{look}; do not remove it: it is the only control plane of its cluster");
     }
@@ -102,7 +103,8 @@ fn of_one(known: &Known<'_>, one: &Missed<'_>) -> Problem {
     Problem { nodes: vec![one.node.id.clone()], ..Problem::new(kind, name, &what, reason, &advice(known, one, look)) }
 }
 
-/// One problem for several machines of a pool. Its time is that of the one that left last.
+/// Creates one problem for several machines of a pool. Its duration is that of the most recently
+/// disconnected machine.
 fn of_many(known: &Known<'_>, all: &[Missed<'_>], (latest, earliest): (&Missed<'_>, &Missed<'_>)) -> Problem {
     let Node { cluster, pool, .. } = latest.node;
     let subject = format!("{cluster}/{pool}");
@@ -123,7 +125,7 @@ fn of_many(known: &Known<'_>, all: &[Missed<'_>], (latest, earliest): (&Missed<'
     Problem { nodes, ..Problem::new(Kind::PoolAway, &subject, &what, &reason, &next) }
 }
 
-/// How a machine went away, if it did.
+/// Returns why a machine is disconnected, or `None` if it is not.
 pub(crate) fn reason(node: &Node) -> Option<&'static str> {
     let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.back_by.is_some());
     node.away.as_ref().map(|away| if reboots { "Muster has told it to reboot" } else { words(away.how()).1 })

@@ -1,4 +1,4 @@
-//! Problems of clusters that are no unhealthy condition: manifests, keys and maintenance.
+//! Cluster problems that are not unhealthy conditions: manifests, keys and maintenance.
 
 use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
@@ -6,8 +6,8 @@ use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
 use super::{Kind, Known, Problem, Severity, advice, maintenance};
 use crate::show::{self, cluster_name};
 
-/// Manifests that have failed for less than this need nobody, in seconds. The next try may work,
-/// for example when a webhook has started.
+/// Seconds for which failed manifests are only a notice. A retry may succeed, for example once a
+/// webhook has started.
 const MANIFESTS_PATIENCE_S: i64 = 60;
 
 pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
@@ -32,7 +32,8 @@ fn manifests(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
     Some(Problem { severity, ..Problem::new(Kind::ManifestsFailed, &name, &what, &failed.message, next) })
 }
 
-/// Reports certificates that are valid, but whose condition has a reason to look at them.
+/// Returns a notice for certificates that are valid but whose renewal is held or whose CA expires
+/// soon.
 fn certificates(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
     let kind = ClusterCondition::CertificatesValid;
     let condition = show::find_condition(&cluster.conditions, kind).filter(|it| show::is_healthy(it))?;
@@ -49,6 +50,6 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     let reason =
         format!("{} has other keys than Muster has stored in {}", newest.node_name, newest.stale_pki.join(", "));
     let next = "back up /etc/kubernetes/pki of a control plane yourself";
-    // Muster cannot see that backup, so this would never stop needing a person.
+    // This is only a notice: Muster cannot detect that backup, so the problem would never clear.
     Some(Problem { severity: Severity::Notice, ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
 }

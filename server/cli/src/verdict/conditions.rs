@@ -1,4 +1,4 @@
-//! Turns the unhealthy conditions of clusters into problems: one for each cause, with its effects.
+//! Converts unhealthy cluster conditions into problems: one per root cause, listing its effects.
 
 use muster_cluster::Role;
 use muster_cluster::condition::{ClusterCondition as Type, NodeCondition};
@@ -11,13 +11,14 @@ use muster_proto::enrolment::v1::Phase;
 use super::{Kind, Known, Problem, Severity, advice, maintenance};
 use crate::show::{self, cluster_name};
 
-/// How long an Unknown condition is only a notice, in seconds. A new leader observes it by then.
+/// Seconds for which an `Unknown` condition is only a notice. A new leader has observed the cluster
+/// by then.
 const UNKNOWN_GRACE_S: i64 = 20;
 /// How long a control plane that has joined may take to start its components, in seconds.
 const START_GRACE_S: i64 = 60;
 /// How long DNS may take to become ready for the first time, in seconds.
 const DNS_START_GRACE_S: i64 = 5 * 60;
-/// With fewer control planes, a restart of one interrupts etcd and the API.
+/// With fewer control planes than this, restarting one interrupts etcd and the API.
 const HIGHLY_AVAILABLE_MIN: usize = 3;
 
 /// An unhealthy condition and its type.
@@ -32,8 +33,8 @@ struct Subject<'a> {
     planes: Vec<&'a Node>,
 }
 
-/// Returns the problems of all clusters. A condition that a machine causes is instead added to that
-/// machine's problem in `of_machines`, which becomes at least as severe.
+/// Returns the condition problems of all clusters. A condition caused by a machine is instead added
+/// to that machine's problem in `of_machines`, whose severity is raised to match.
 pub(super) fn problems(known: &Known<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
@@ -72,15 +73,16 @@ impl Subject<'_> {
         problems
     }
 
-    /// Returns whether it is only about Nodes of Muster's machines, which are judged one by one.
+    /// Returns whether the condition concerns only Nodes of Muster's machines, which are evaluated
+    /// individually.
     fn is_about_machines(&self, (kind, condition): Unhealthy<'_>) -> bool {
-        // A machine keeps its phase if its Node was deleted before the leader first saw it.
+        // A machine keeps its phase if its Node was deleted before the leader first observed it.
         let is_covered = |node: &Node| condition.reason != "NodeMissing" || node.phase() != Phase::Ready;
         let is_machine = |name: &String| self.nodes.iter().any(|node| node.name == *name && is_covered(node));
         kind == Type::NodesReady && !condition.nodes.is_empty() && condition.nodes.iter().all(is_machine)
     }
 
-    /// Follows [`Self::explains`], which has no cycles, to the first cause.
+    /// Follows [`Self::explains`], which has no cycles, to the root cause of `effect`.
     fn root_cause<'a>(&self, all: &[Unhealthy<'a>], effect: Unhealthy<'a>) -> Unhealthy<'a> {
         let cause = all.iter().find(|cause| cause.0 != effect.0 && self.explains(**cause, effect));
         cause.map_or(effect, |cause| self.root_cause(all, *cause))
@@ -128,13 +130,13 @@ impl Subject<'_> {
         }
     }
 
-    /// Finds the problem of a machine that causes the condition.
+    /// Finds the machine problem that causes the condition, if any.
     fn causing_machine<'p>(&self, (kind, condition): Unhealthy<'_>, all: &'p mut [Problem]) -> Option<&'p mut Problem> {
         let is_unreachable = condition.status() == Status::Unknown
             || matches!(condition.reason.as_str(), "Unreachable" | "EndpointUnreachable");
         let named = |name: &String| self.planes.iter().copied().find(|node| node.name == *name);
         let causes: Vec<&Node> = match kind {
-            // These are worse than the loss of a machine, or outlast its return.
+            // These are more severe than the loss of a machine, or persist after it returns.
             Type::CertificatesValid | Type::SnapshotRecent => return None,
             _ if matches!(condition.reason.as_str(), "QuorumLost" | "MemberWithoutNode") => return None,
             Type::EtcdWritable | Type::EtcdSpaceAvailable | Type::NodesReady if !is_unreachable => return None,
@@ -163,7 +165,7 @@ impl Subject<'_> {
             _ if condition.status() == Status::Unknown => {
                 is_within(UNKNOWN_GRACE_S) || self.is_caused_by_muster(condition)
             }
-            // No attempt has failed, as after the servers were off.
+            // No snapshot attempt has failed; the servers may simply have been down.
             Type::SnapshotRecent => condition.reason == "Overdue",
             Type::DnsReady => {
                 (condition.reason == "Starting" && is_within(DNS_START_GRACE_S)) || self.nodes.iter().any(is_draining)
@@ -174,7 +176,7 @@ impl Subject<'_> {
         if is_expected { Severity::Notice } else { Severity::Broken }
     }
 
-    /// Returns whether Muster's own work on control planes accounts for the condition.
+    /// Returns whether Muster's own maintenance on control planes explains the condition.
     fn is_caused_by_muster(&self, condition: &Condition) -> bool {
         let busy: Vec<&String> = self.planes.iter().filter(|it| self.is_restarting(it)).map(|it| &it.name).collect();
         let planes = self.planes.len().max(self.cluster.api_server_versions.len());
@@ -197,7 +199,7 @@ impl Subject<'_> {
             || is_joining(self.known, node)
     }
 
-    /// Reports what only the agent has seen so far.
+    /// Returns a problem for a static Pod failure that so far only the agent has reported.
     fn static_pods(&self, node: &Node) -> Option<Problem> {
         let condition = show::find_condition(&node.conditions, NodeCondition::StaticPodsReady)?;
         let what = format!("on {}, {}", node.name, condition.message);
@@ -208,7 +210,8 @@ impl Subject<'_> {
     }
 }
 
-/// A join that takes too long is a problem of its own.
+/// Returns whether the node is currently joining. A join that takes too long is reported
+/// separately.
 fn is_joining(known: &Known<'_>, node: &Node) -> bool {
     match node.phase() {
         Phase::Initialising | Phase::JoiningEtcd | Phase::Joining => node.connected,

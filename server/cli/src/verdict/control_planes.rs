@@ -1,5 +1,5 @@
-//! A control plane that is gone for good, and the order in which it is taken out. `kubeadm reset`
-//! finds its member of etcd by its Node, so the Node must go last.
+//! Instructions for removing a permanently lost control plane. `kubeadm reset` finds the etcd
+//! member through the Node object, so the Node must be deleted last.
 
 use muster_cluster::{ClusterSpec, Role, claim};
 use muster_proto::admin::v1::{Cluster, Node};
@@ -8,7 +8,7 @@ use super::Known;
 use super::machines::argument;
 use crate::show::cluster_name;
 
-/// The steps that take this node out of its cluster; `None` if it has no member of etcd.
+/// Returns the steps that remove this node from its cluster, or `None` if it has no etcd member.
 pub(super) fn removal_of(known: &Known<'_>, node: &Node) -> Option<String> {
     let cluster = known.clusters.iter().find(|cluster| cluster_name(cluster) == node.cluster)?;
     let spec = cluster.spec.as_ref().and_then(|spec| ClusterSpec::from_json(&spec.json).ok());
@@ -18,7 +18,7 @@ pub(super) fn removal_of(known: &Known<'_>, node: &Node) -> Option<String> {
     Some(removal(known, cluster, &node.name))
 }
 
-/// Lists the steps that remove the control plane whose etcd member has that name.
+/// Lists the steps that remove the control plane whose etcd member is called `name`.
 pub(super) fn removal(known: &Known<'_>, cluster: &Cluster, name: &str) -> String {
     format!(
         "first take its member out of etcd ({}, or muster-agent reset on it if it still runs), only then kubectl \
@@ -29,7 +29,8 @@ pub(super) fn removal(known: &Known<'_>, cluster: &Cluster, name: &str) -> Strin
     )
 }
 
-/// Returns the command that removes a member. One that never started has no name, only an id.
+/// Returns the command that removes an etcd member. A member that never started has only an ID, no
+/// name.
 pub(super) fn take_out(cluster: &Cluster, name: &str) -> String {
     let mut members = cluster.etcd.iter().flat_map(|etcd| &etcd.members);
     let id = claim::word(members.find(|it| it.name == name || it.id == name).map_or("MEMBER", |it| &it.id));
@@ -44,7 +45,8 @@ pub(super) fn node_of<'a>(known: &Known<'a>, cluster: &Cluster, name: &str) -> O
     known.nodes.iter().find(|node| node.name == name && node.cluster == cluster).copied()
 }
 
-/// The last step, if it is one of Muster's nodes.
+/// Returns the final `muster node remove` step, or an empty string if Muster does not manage the
+/// node.
 pub(super) fn forget(known: &Known<'_>, cluster: &Cluster, name: &str) -> String {
     let node = node_of(known, cluster, name);
     node.map(|node| format!(", then muster node remove {}", argument(known, node))).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! How each machine is, and what is wrong with those whose agent is there.
+//! Determines each machine's state, and the problems of machines whose agent is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,14 +9,14 @@ use muster_proto::enrolment::v1::Phase;
 use super::{Kind, Known, MachineState, NAMED_MAX, Problem, Severity, away, lasting, some_of};
 use crate::show;
 
-/// A joining machine that stays in one phase for longer than this needs a person, in seconds.
+/// Seconds that a joining machine may stay in one phase before it needs attention.
 const STUCK_S: i64 = 15 * 60;
-/// A cluster's API may learn this much later than the machine itself that it is Ready, in seconds.
+/// Seconds by which the cluster's API may lag behind the machine in reporting it as Ready.
 const API_LAG_S: i64 = 10;
-/// A network plugin gets this long to fetch its images and start on a new node, in seconds.
+/// Seconds that a network plugin may take to pull its images and start on a new node.
 const PLUGIN_START_S: i64 = 5 * 60;
 
-/// The state of each machine by its id, and the problems of all.
+/// Returns the state of each machine by ID, and all machine problems.
 pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<Problem>) {
     let mut pools: BTreeMap<(&str, &str), Vec<&Node>> = BTreeMap::new();
     for node in known.nodes.iter().filter(|node| !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)) {
@@ -52,7 +52,7 @@ pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<P
     (states, problems)
 }
 
-/// One line for all workers that are coming back, however many they are.
+/// Returns a single notice for all workers that are rejoining automatically.
 fn coming_back(nodes: &[&Node]) -> Option<Problem> {
     let what = match nodes {
         [] => return None,
@@ -70,7 +70,7 @@ fn in_phase_s(known: &Known<'_>, node: &Node) -> i64 {
     known.since(node.phase_since.as_ref().or(node.created.as_ref()))
 }
 
-/// What is wrong with a machine, apart from being away.
+/// Returns the kind of problem that a machine has, other than being disconnected.
 fn kind(known: &Known<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
     match (node.phase(), node.trouble()) {
         (Phase::PendingApproval, _) if node.comes_back && in_phase_s(known, node) <= STUCK_S => None,
@@ -95,7 +95,8 @@ fn is_node_deleted(node: &Node) -> bool {
     show::find_condition(&node.conditions, NodeCondition::NodeReady).is_some_and(|it| it.reason == "NodeMissing")
 }
 
-/// The clusters that have manifests which have not failed, or a node that is Ready.
+/// Returns the clusters that can expect a network plugin soon: those with manifests that have not
+/// failed, or with a Ready node.
 fn with_plugin_soon(known: &Known<'_>) -> BTreeSet<String> {
     let clusters = known.clusters.iter().filter(|cluster| {
         let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);
@@ -104,8 +105,8 @@ fn with_plugin_soon(known: &Known<'_>) -> BTreeSet<String> {
     clusters.map(|cluster| show::cluster_name(cluster)).collect()
 }
 
-/// What a machine is called inside a sentence. Before it is let in, that is the host name that it
-/// claims, cut to one word.
+/// Returns a machine's name for use in a sentence. Before approval, this is its reported host name,
+/// truncated to one word.
 fn called(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| facts.hostname.as_str()).unwrap_or_default();
     match (node.name.as_str(), host) {
@@ -115,12 +116,13 @@ fn called(node: &Node) -> String {
     }
 }
 
-/// What names a machine in a command. Two clusters may have nodes of one name.
+/// Returns the argument that identifies a machine in a command. With several clusters this is the
+/// ID, because node names can repeat.
 pub(super) fn argument<'a>(known: &Known<'_>, node: &'a Node) -> &'a str {
     if node.name.is_empty() || known.clusters.len() > 1 { &node.id } else { &node.name }
 }
 
-/// What is said of one machine, and of several.
+/// Returns the singular and plural phrases that describe a kind of problem.
 fn words(kind: Kind) -> (&'static str, &'static str) {
     match kind {
         Kind::Approval => ("waits for approval", "wait for approval"),
@@ -162,7 +164,7 @@ fn of_one(known: &Known<'_>, kind: Kind, node: &Node) -> Problem {
     Problem { severity, nodes: vec![node.id.clone()], ..problem }
 }
 
-/// One problem for many machines, with the reason and the command of the one that has waited
+/// Creates one problem for many machines, using the reason and fix of the one that has waited
 /// longest.
 fn of_many(known: &Known<'_>, kind: Kind, first: &Node, all: &[&Node]) -> Problem {
     let names: Vec<String> = all.iter().map(|node| called(node)).collect();

@@ -1,4 +1,5 @@
-//! Upgrades, reboots and drains that do not go on, and what is expected while they do.
+//! Problems for stalled upgrades, reboots and drains, and the disruption that is expected while
+//! they run.
 
 use muster_cluster::release::Numbers;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
@@ -6,10 +7,10 @@ use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 use super::{Kind, Known, Problem, Severity, lasting};
 use crate::show::{self, cluster_name};
 
-/// Maintenance that has made no progress for this long needs a person, in seconds.
+/// Seconds without progress after which maintenance needs attention.
 const PATIENCE_S: i64 = 30 * 60;
 
-/// Returns one problem for each reason for which Muster has paused the cluster.
+/// Returns one problem for each safety pause that Muster has placed on the cluster.
 pub(super) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
     let name = cluster_name(cluster);
     cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses).map(move |pause| {
@@ -44,14 +45,15 @@ pub(super) fn problem(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
     maintenance.paused.then_some(Problem { severity: Severity::Notice, ..paused })
 }
 
-/// The version that some control planes may have got, and the cluster as a whole has not.
+/// Returns the target version of a cancelled upgrade that may have reached only some control
+/// planes.
 fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref().filter(|upgrade| upgrade.cancelled)?;
     let version = &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes")?.version;
     (Numbers::of(&show::spec(cluster).kubernetes.version) < Numbers::of(version)).then(|| version.clone())
 }
 
-/// Whether the machine was told to reboot, and may still be at it.
+/// Returns whether the machine was asked to reboot and its deadline to return has not passed.
 pub(super) fn is_rebooting(known: &Known<'_>, node: &Node) -> bool {
     let back_by = node.maintenance.as_ref().and_then(|maintenance| maintenance.back_by.as_ref());
     known.since(back_by) < 0

@@ -1,4 +1,4 @@
-//! What is wrong with Muster's own servers.
+//! Problems of Muster's own servers.
 
 use muster_proto::admin::v1::{Server, Status, server::State};
 
@@ -6,7 +6,7 @@ use super::{Contact, Kind, Known, Problem, Severity};
 
 const FLEET: &str = "the fleet";
 
-/// The servers that belong to the group.
+/// Returns the servers that are members of the Raft group.
 pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
     let is_member = |server: &&Server| {
         !matches!(server.state(), State::Pending | State::Approved | State::Removing | State::Removed)
@@ -14,7 +14,7 @@ pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
     status.servers.iter().filter(is_member)
 }
 
-/// The problem that makes all else unknown, if there is one.
+/// Returns the fleet-wide outage, if any, that makes all other information unreliable.
 pub(super) fn outage(known: &Known<'_>) -> Option<Problem> {
     let last = known.confirmed.map(|at| format!(" (last confirmed {})", at.strftime("%F %T UTC"))).unwrap_or_default();
     let (kind, what, reason, next) = match &known.contact {
@@ -49,13 +49,14 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// What is wrong while a majority answers.
+/// Returns the server problems of a fleet that has quorum.
 pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
     let Some(status) = known.status else { return Vec::new() };
     status.servers.iter().filter_map(of_server).chain(no_leader(status)).chain(rollback(status)).collect()
 }
 
-/// Only the leader knows which servers answer. Without it, nothing says that all is well.
+/// Returns a notice if no leader was reached. Only the leader tracks which servers respond, so the
+/// fleet cannot be reported as healthy without it.
 fn no_leader(status: &Status) -> Option<Problem> {
     let reason = "the servers may be electing one, which takes about a second; changes wait for it";
     let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "ask again: muster status");
@@ -93,7 +94,7 @@ fn rollback(status: &Status) -> Option<Problem> {
     (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataWentBack, FLEET, what, &status.rollback, next))
 }
 
-/// How many servers answer, and which one leads.
+/// Summarizes how many servers are reachable and which one is the leader.
 pub(super) fn header(known: &Known<'_>) -> String {
     match (&known.contact, known.status) {
         (Contact::Silent(_), _) => "no server answers".to_owned(),

@@ -1,4 +1,4 @@
-//! Verdicts on fleets that are made up.
+//! Tests of health evaluation on synthetic fleets.
 
 use muster_cluster::{Facts, condition::ClusterCondition};
 use muster_proto::Timestamp as At;
@@ -45,7 +45,8 @@ fn mk_status() -> Status {
     Status { leader_id: 1, servers: (1..=3).map(server).collect(), ..Status::default() }
 }
 
-/// A pool of Ready machines, of which the first are away like this.
+/// Creates a pool of `size` Ready machines, the first of which are disconnected as described by
+/// `away`.
 fn mk_pool(size: usize, away: &[(How, i64)]) -> Vec<Node> {
     let node = |number: usize| Node {
         id: format!("id-{number}"),
@@ -68,7 +69,7 @@ fn said(size: usize, away: &[(How, i64)]) -> String {
 }
 
 #[test]
-fn a_machine_that_is_away_is_shown_at_once_and_needs_a_person_after_five_minutes() {
+fn disconnected_machine_needs_attention_after_five_minutes() {
     assert_eq!(said(40, &[]), "All is well: 40 machines Ready, 3 servers.");
     assert_eq!(said(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is away.");
     assert_eq!(said(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is away for 4m.");
@@ -76,14 +77,14 @@ fn a_machine_that_is_away_is_shown_at_once_and_needs_a_person_after_five_minutes
 }
 
 #[test]
-fn all_is_not_well_while_no_leader_says_which_servers_answer() {
+fn fleet_without_leader_is_not_reported_healthy() {
     let mut status = mk_status();
     status.servers[0].set_state(State::Unknown);
     assert_eq!(judged(&mk_pool(1, &[]), &status).sentence, "Nothing needs you yet, but no leader was reached.");
 }
 
 #[test]
-fn a_tenth_of_a_pool_needs_a_person_at_once_and_is_one_line() {
+fn tenth_of_pool_disconnected_is_one_immediate_problem() {
     assert!(said(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
     assert_eq!(
         said(40, &[(How::Silent, 120); 4]),
@@ -95,7 +96,7 @@ fn a_tenth_of_a_pool_needs_a_person_at_once_and_is_one_line() {
 }
 
 #[test]
-fn a_rack_that_comes_back_by_itself_is_one_line_and_a_stranger_another() {
+fn rejoining_machines_are_grouped_apart_from_pending_approval() {
     let mut nodes = mk_pool(40, &[]);
     let phases = [Phase::PendingApproval, Phase::WaitingForToken, Phase::Joining];
     for (node, phase) in nodes.iter_mut().zip(phases.into_iter().cycle()) {
@@ -111,14 +112,14 @@ fn a_rack_that_comes_back_by_itself_is_one_line_and_a_stranger_another() {
 }
 
 #[test]
-fn machines_whose_server_has_just_restarted_are_no_dark_rack() {
+fn disconnects_after_server_restart_get_grace_period() {
     assert_eq!(said(40, &[(How::Unseen, 45); 40]), "Nothing needs you yet, but 40 machines of prod/r7 are away.");
     assert!(said(40, &[(How::Unseen, 60); 40]).starts_with("1 thing needs you"));
     assert!(said(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may connect anew");
 }
 
 #[test]
-fn a_machine_that_has_long_been_away_is_first_of_all_to_be_removed() {
+fn long_disconnected_machine_suggests_removal_first() {
     let next = |seconds| judged(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
     assert!(next(600).starts_with("look at its power"));
@@ -127,7 +128,7 @@ fn a_machine_that_has_long_been_away_is_first_of_all_to_be_removed() {
 }
 
 #[test]
-fn a_missing_network_plugin_needs_a_person_soon_unless_one_is_on_its_way() {
+fn missing_network_plugin_gets_grace_only_if_expected() {
     let said = |manifests: Option<Manifests>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
         (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NoNetworkPlugin.into());
@@ -143,7 +144,7 @@ fn a_missing_network_plugin_needs_a_person_soon_unless_one_is_on_its_way() {
 }
 
 #[test]
-fn manifests_that_failed_are_shown_at_once_and_need_a_person_after_a_minute() {
+fn failed_manifests_need_attention_after_one_minute() {
     let said = |state: Manifests, seconds| {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
         let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
@@ -157,7 +158,7 @@ fn manifests_that_failed_are_shown_at_once_and_need_a_person_after_a_minute() {
 }
 
 #[test]
-fn keys_that_differ_in_the_newest_snapshot_are_shown() {
+fn stale_keys_in_latest_snapshot_are_reported() {
     use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshots};
     let stale = EtcdSnapshot { stale_pki: vec!["sa.pub".into()], ..EtcdSnapshot::default() };
     let said = |items: [&EtcdSnapshot; 2]| {
@@ -172,14 +173,14 @@ fn keys_that_differ_in_the_newest_snapshot_are_shown() {
 }
 
 #[test]
-fn without_a_majority_nothing_else_is_claimed() {
+fn lost_quorum_suppresses_other_problems() {
     let verdict = judged(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 thing needs you: no majority of the servers answers.");
     assert_eq!(verdict.servers, "no majority: changes are refused");
 }
 
 #[test]
-fn many_machines_that_wait_are_one_decision_and_a_denied_one_is_none() {
+fn pending_machines_are_one_problem_and_denied_are_ignored() {
     let mut nodes = mk_pool(41, &[]);
     nodes.iter_mut().for_each(|node| node.set_phase(Phase::PendingApproval));
     nodes[0].set_phase(Phase::Denied);
@@ -189,14 +190,14 @@ fn many_machines_that_wait_are_one_decision_and_a_denied_one_is_none() {
 }
 
 #[test]
-fn a_host_name_can_not_write_the_sentence() {
+fn host_name_cannot_inject_text_into_summary() {
     let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
     let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };
     assert_eq!(judged(&[node], &mk_status()).sentence, "1 thing needs you: \"x…\" waits for approval.");
 }
 
 #[test]
-fn a_list_marks_what_the_sentence_does_not_count() {
+fn notices_are_marked_and_not_counted_in_summary() {
     let verdict = judged(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
     assert_eq!(verdict.sentence, "1 thing needs you: w0 is away for 5m.");
     let headings: Vec<String> = verdict.problems.iter().map(Problem::heading).collect();
@@ -204,7 +205,7 @@ fn a_list_marks_what_the_sentence_does_not_count() {
 }
 
 #[test]
-fn a_reason_does_not_name_a_second_command() {
+fn problem_reason_omits_trailing_command() {
     let mut nodes = mk_pool(1, &[]);
     nodes[0].set_phase(Phase::Locked);
     nodes[0].message = "a new disk; see `muster describe node`, then `muster node unlock id-0`".into();

@@ -17,13 +17,13 @@ const LONG_MS: u64 = 30_000;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_follower_whose_disk_hangs_does_not_keep_what_its_leader_sends_again_and_again() {
+async fn hung_disk_does_not_accumulate_resent_appends() {
     let disk = Memory::default();
     let group = Group::on(BTreeMap::from([(2, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let follower = group.server(2);
     let last = until(|| follower.raft().metrics().borrow().last_applied).await;
     let vote = follower.raft().metrics().borrow().vote;
-    // It follows on nothing that this server has, so nothing of it is kept.
+    // `prev_log_id` is beyond the follower's log, so the follower never stores this entry.
     let before = LogId::new(last.leader_id, last.index + 1000);
     let id = ProposalId { server: 1, generation: 9, sequence: 1, first_pending: 1 };
     let batch = codec::batch::<TestMachine>(Stamp { now_ms: 1 }, &[(None, mk_proposal(id, &["again"]))]);

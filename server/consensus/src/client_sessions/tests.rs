@@ -2,7 +2,7 @@ use super::*;
 use crate::machine::test_machine::TestMachine;
 use crate::proposal::ProposalId;
 
-/// The table, and how often it had something carried out.
+/// A session table and the number of proposals that it has applied.
 #[derive(Default)]
 struct Table {
     sessions: ClientSessions<TestMachine>,
@@ -30,7 +30,7 @@ impl Table {
 }
 
 #[test]
-fn a_proposal_that_comes_again_is_answered_as_the_first_time_and_not_carried_out() {
+fn duplicate_proposal_gets_stored_reply_without_reapplying() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     assert_eq!(table.take(1, 2, 1), Ok(vec![2]));
@@ -42,7 +42,7 @@ fn a_proposal_that_comes_again_is_answered_as_the_first_time_and_not_carried_out
 }
 
 #[test]
-fn proposals_may_come_in_any_order() {
+fn proposals_are_accepted_in_any_order() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 3, 1), Ok(vec![1]));
     assert_eq!(table.take(1, 1, 1), Ok(vec![2]));
@@ -50,7 +50,7 @@ fn proposals_may_come_in_any_order() {
 }
 
 #[test]
-fn a_proposal_that_nobody_waits_for_is_never_carried_out_late() {
+fn abandoned_proposal_is_never_applied_late() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 5, 4), Ok(vec![1]));
     assert_eq!(table.take(1, 3, 1), Err("dead"));
@@ -59,7 +59,7 @@ fn a_proposal_that_nobody_waits_for_is_never_carried_out_late() {
 }
 
 #[test]
-fn a_server_that_started_anew_begins_at_one_and_its_former_self_is_dead() {
+fn restart_resets_sequence_and_rejects_older_generation() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     assert_eq!(table.take(2, 1, 1), Ok(vec![2]));
@@ -69,7 +69,7 @@ fn a_server_that_started_anew_begins_at_one_and_its_former_self_is_dead() {
 }
 
 #[test]
-fn a_fenced_proposal_is_carried_out_in_its_own_term_only() {
+fn fenced_proposal_applies_only_in_its_term() {
     let mut table = Table::default();
     let header = |sequence| ProposalHeader {
         id: ProposalId { server: 2, generation: 1, sequence, first_pending: 1 },
@@ -81,7 +81,7 @@ fn a_fenced_proposal_is_carried_out_in_its_own_term_only() {
 }
 
 #[test]
-fn who_is_no_member_gets_nothing_carried_out_and_who_left_is_forgotten() {
+fn removed_member_loses_session_and_is_rejected() {
     let mut table = Table::default();
     assert_eq!(table.take(1, 1, 1), Ok(vec![1]));
     table.sessions.keep_members(|server| server != 2);
@@ -93,7 +93,7 @@ fn who_is_no_member_gets_nothing_carried_out_and_who_left_is_forgotten() {
 }
 
 #[test]
-fn what_is_remembered_of_a_server_is_bounded_even_if_it_never_moves_its_floor() {
+fn stored_replies_are_bounded_by_window() {
     let mut table = Table::default();
     for sequence in 1..=3 * WINDOW {
         assert!(table.take(1, sequence, 1).is_ok());

@@ -1,4 +1,4 @@
-//! Provides the fleet's time on this server, and queries the clocks of the other servers.
+//! Provides fleet time on this server, and queries the clocks of the other servers.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -17,21 +17,21 @@ use crate::state_machine::Shared;
 use crate::transport::{Transport, in_time};
 use crate::types::{Raft, ServerId};
 
-/// How often the local clock is read, to know when it last jumped.
+/// How often the local clock is read to detect jumps.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// How often other servers' clocks are queried. All clocks run at the same rate, so a query only
 /// has to notice jumps.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
-/// The query interval while the clocks of a majority of the voters are not known. It is shorter
-/// than an election, so a new leader usually knows them already.
+/// The query interval until the clocks of a quorum of voters are known. It is shorter than an
+/// election, so a new leader usually has the readings already.
 const ASK_SOON: Duration = Duration::from_millis(200);
 
 /// Timeout of a query. The error of a clock reading is at most half of it.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 
-/// The fleet's time on this server.
+/// Provides fleet time, the quorum-corrected wall clock, on this server.
 pub(crate) struct Timekeeper<M: Machine> {
     id: ServerId,
     clock: Arc<dyn Clock>,
@@ -60,8 +60,8 @@ impl<M: Machine> Timekeeper<M> {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Updates the reckoning with the local clock, the state's time and the voters, then calls
-    /// `of`.
+    /// Updates the clock estimate with the local clock, the state's latest timestamp and the voter
+    /// set, then calls `of` with the estimate and the monotonic time.
     fn tell<T>(&self, of: impl FnOnce(&mut Reckoning, u64) -> T) -> T {
         let (latest_ms, shown_ms) = (latest(&self.shared), self.clock.now_ms());
         let voters = self.raft.metrics().borrow().membership_config.voter_ids().collect();
@@ -71,7 +71,8 @@ impl<M: Machine> Timekeeper<M> {
         of(&mut reckoning, at)
     }
 
-    /// The timestamp for a new entry. Never earlier than the state's time.
+    /// Returns the timestamp for a new entry. It is never earlier than the state's latest
+    /// timestamp.
     pub(crate) fn stamp(&self) -> Stamp {
         if is_planted(Bug::LeadersClock) {
             return Stamp { now_ms: self.clock.now_ms().max(latest(&self.shared)) };
@@ -79,17 +80,18 @@ impl<M: Machine> Timekeeper<M> {
         Stamp { now_ms: self.tell(|reckoning, at| reckoning.stamp(at)) }
     }
 
-    /// What this machine's clock should show, milliseconds since 1970.
+    /// Returns the local time corrected by the voters' clocks, in milliseconds since the Unix
+    /// epoch.
     pub(crate) fn clock_ms(&self) -> u64 {
         self.tell(|reckoning, at| reckoning.right(at))
     }
 
-    /// The uncorrected local clock, for queries from other servers.
+    /// Returns the uncorrected local time, for queries from other servers.
     pub(crate) fn shown_ms(&self) -> u64 {
         self.clock.now_ms()
     }
 
-    /// By how much that server's clock is ahead of what it should show, milliseconds.
+    /// Returns how far the clock of server `of` is ahead of the corrected time, in milliseconds.
     pub(crate) fn offset(&self, of: ServerId) -> Option<i64> {
         self.reckoning.lock().unwrap_or_else(PoisonError::into_inner).offset(of)
     }
@@ -112,8 +114,8 @@ impl<M: Machine> Timekeeper<M> {
         }
     }
 
-    /// Queries the voters. The leader queries all members, so that operators can see whose clock is
-    /// wrong.
+    /// Queries the voters' clocks. The leader queries all members, so that administrators can see
+    /// which clock is wrong.
     fn ask(self: &Arc<Self>, transport: &Arc<dyn Transport<M>>) {
         let group = self.raft.server_metrics().borrow().clone();
         let members = group.membership_config.membership();

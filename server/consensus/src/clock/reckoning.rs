@@ -1,5 +1,5 @@
-//! Computes the fleet's time from clocks that may be wrong. Pure: `at` is the time of an event in
-//! milliseconds on a monotonic clock, which is 0 when the reckoning is created.
+//! Estimates fleet time from clocks that may be wrong. This module is pure: `at` is the time of an
+//! event in milliseconds on a monotonic clock, which is 0 when the estimate is created.
 //!
 //! All clocks run at the same rate, so each is represented by its *origin*: the time that it
 //! showed, or would have shown, at `at` = 0.
@@ -12,14 +12,14 @@ use crate::types::ServerId;
 /// not a jump.
 const CORRECTION_MAX_MS: u64 = 1_000;
 
-/// How long a clock must be stable after a jump before the fleet's time follows it.
+/// How long a clock must be stable after a jump before fleet time follows it.
 const SETTLES_MS: u64 = 10_000;
 
 /// If the clock at startup is further than this ahead of the last entry, it is treated as having
-/// jumped: a fleet is hardly ever off for a year.
+/// jumped: a fleet is rarely shut down for a year.
 const OFF_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
 
-/// Milliseconds since 1970 that a clock showed at 0.
+/// A clock's reading at monotonic time 0, in milliseconds since the Unix epoch.
 type Origin = i64;
 
 fn origin(at: u64, shown_ms: u64) -> Origin {
@@ -64,7 +64,7 @@ impl Steady {
     }
 }
 
-/// What one server knows of the fleet's time.
+/// One server's estimate of fleet time, derived from the voters' clocks.
 #[derive(Debug)]
 pub(super) struct Reckoning {
     id: ServerId,
@@ -74,9 +74,9 @@ pub(super) struct Reckoning {
     fleet: Origin,
     /// This machine's clock, corrected by the voters' clocks.
     right: Origin,
-    /// The clocks of a majority of the voters are known.
+    /// Whether the clocks of a quorum of voters are known.
     is_known: bool,
-    /// The latest time in the state, and when it was first seen here.
+    /// The latest timestamp in the state, and the monotonic time at which this server first saw it.
     latest: (u64, u64),
 }
 
@@ -97,10 +97,10 @@ impl Reckoning {
         self.clocks.entry(from).or_insert_with(|| Steady::new(seen)).look(at, seen);
     }
 
-    /// Records the local clock, the latest time in the state, and the set of voters.
+    /// Records the local clock, the latest timestamp in the state, and the set of voters.
     ///
-    /// The fleet's clock runs on by itself. It is adjusted only if a majority of the voters' clocks
-    /// are all ahead of it, or all behind it.
+    /// The fleet's clock runs freely. It is adjusted only if a quorum of the voters' clocks are all
+    /// ahead of it, or all behind it.
     pub(super) fn look(&mut self, at: u64, shown_ms: u64, latest_ms: u64, voters: &BTreeSet<ServerId>) {
         self.heard(at, self.id, shown_ms);
         if self.latest.0 == 0 && latest_ms > 0 {
@@ -116,8 +116,8 @@ impl Reckoning {
         self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
     }
 
-    /// Clamps `clock` to the range that a majority of the voters' clocks allow. `None` if too few
-    /// of them are known.
+    /// Clamps `clock` to the range supported by a quorum of the voters' clocks. Returns `None` if
+    /// too few clocks are known.
     fn corrected(&self, clock: Origin, of: fn(&Steady) -> Origin, voters: &BTreeSet<ServerId>) -> Option<Origin> {
         let mut clocks: Vec<Origin> = voters.iter().filter_map(|id| self.clocks.get(id).map(of)).collect();
         clocks.sort_unstable();
@@ -126,31 +126,31 @@ impl Reckoning {
         Some(clock.clamp(clocks[least], clocks[majority - 1]))
     }
 
-    /// The lower bound for timestamps. Time in the state never goes back, and never stops, because
-    /// deadlines must expire. If it is ahead of the clocks, it runs at half speed until they catch
-    /// up.
+    /// Returns the lower bound for timestamps. Time in the state never goes back, and never stops,
+    /// because deadlines must expire. If it is ahead of the clocks, it runs at half speed until
+    /// they catch up.
     fn floor(&self, at: u64) -> u64 {
         let (latest_ms, since) = self.latest;
         latest_ms.saturating_add(at.saturating_sub(since) / 2)
     }
 
-    /// The time of an entry that is made now.
+    /// Returns the timestamp for an entry created at monotonic time `at`.
     pub(super) fn stamp(&self, at: u64) -> u64 {
         shown(self.fleet, at).max(self.floor(at))
     }
 
-    /// This machine's clock, corrected by the voters' clocks.
+    /// Returns the local time corrected by the voters' clocks.
     pub(super) fn right(&self, at: u64) -> u64 {
         shown(self.right, at)
     }
 
-    /// By how much a server's clock is ahead of what it should show, or behind if negative, in
-    /// milliseconds; nothing if either is not known.
+    /// Returns how far a server's clock is ahead of the corrected time, in milliseconds (negative
+    /// if behind). Returns `None` if either time is unknown.
     pub(super) fn offset(&self, id: ServerId) -> Option<i64> {
         self.clocks.get(&id).filter(|_| self.is_known).map(|clock| clock.shown.saturating_sub(self.right))
     }
 
-    /// The clocks of a majority of the voters are known.
+    /// Returns whether the clocks of a quorum of voters are known.
     pub(super) const fn is_known(&self) -> bool {
         self.is_known
     }

@@ -1,4 +1,4 @@
-//! The bytes of the commands of one entry.
+//! Encoding of the commands in one log entry.
 
 use std::sync::Arc;
 
@@ -18,29 +18,30 @@ pub struct Rendered<M: Machine> {
 }
 
 impl<M: Machine> Rendered<M> {
-    /// Renders the command.
+    /// Serializes the command to JSON.
     ///
     /// # Errors
-    /// [`Error::Form`] for a command that has no JSON, such as a map with keys that are no strings.
+    /// Returns [`Error::Form`] if the command cannot be serialized, such as a map with non-string
+    /// keys.
     pub fn new(command: M::Command) -> Result<Self, Error> {
         let json = serde_json::to_string(&command).map_err(|error| Error::form("a command", place(&error)))?;
         Ok(Self { command, json })
     }
 
-    /// See [`Machine::can_wait`].
+    /// Returns whether the command may be delayed for batching. See [`Machine::can_wait`].
     #[must_use]
     pub fn can_wait(&self) -> bool {
         M::can_wait(&self.command)
     }
 
-    /// Bytes it will add to a batch.
+    /// Returns the number of bytes that the command adds to a batch.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.json.len() + 1
     }
 }
 
-/// Puts commands into one proposal.
+/// Combines commands into one proposal.
 #[must_use]
 pub fn pack<M: Machine>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<M> {
     let mut json = String::with_capacity(rendered.iter().map(Rendered::bytes).sum());
@@ -53,7 +54,7 @@ pub fn pack<M: Machine>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<
     Proposal { id, commands: rendered.into_iter().map(|one| one.command).collect(), json: json.into() }
 }
 
-/// Puts proposals into one batch.
+/// Combines proposals, each with its optional fence term, into one batch.
 #[must_use]
 pub fn batch<M: Machine>(stamp: Stamp, proposals: &[(Option<u64>, Proposal<M>)]) -> Batch<M> {
     let bytes: usize = proposals.iter().map(|(_, proposal)| proposal.bytes() + 1).sum();
@@ -111,10 +112,10 @@ impl HeaderForm {
     }
 }
 
-/// Reads a batch.
+/// Decodes a batch.
 ///
 /// # Errors
-/// [`Error::Form`], also for a command this program does not know.
+/// Returns [`Error::Form`] if the JSON is malformed or contains an unknown command.
 pub fn parse_batch<M: Machine>(json: &str) -> Result<Batch<M>, Error> {
     let what = "a batch of commands";
     let form: BatchForm<M::Command> = from_text(what, json)?;

@@ -1,4 +1,4 @@
-//! The bytes of a proposal on the wire between servers; it is never stored.
+//! The wire encoding of a proposal sent between servers. It is never stored.
 //!
 //! ```text
 //! proposal = format:u8 server:u64be generation:u64be sequence:u64be first_pending:u64be commands      JSON, with commas between
@@ -10,7 +10,7 @@ use crate::proposal::{Proposal, ProposalId};
 
 const HEAD_BYTES: usize = 1 + 4 * 8;
 
-/// Renders a proposal for the wire.
+/// Encodes a proposal for the wire.
 #[must_use]
 pub fn render_proposal<M: Machine>(proposal: &Proposal<M>) -> Vec<u8> {
     let ProposalId { server, generation, sequence, first_pending } = proposal.id;
@@ -23,10 +23,11 @@ pub fn render_proposal<M: Machine>(proposal: &Proposal<M>) -> Vec<u8> {
     bytes
 }
 
-/// Reads what [`render_proposal`] made.
+/// Decodes the output of [`render_proposal`].
 ///
 /// # Errors
-/// [`Error`], also for a proposal without commands and for a command this program does not know.
+/// Returns an [`Error`] if the bytes are malformed, have an unsupported format, contain no commands
+/// or contain an unknown command.
 pub fn parse_proposal<M: Machine>(bytes: &[u8]) -> Result<Proposal<M>, Error> {
     let what = "a proposal";
     let (head, json) = bytes.split_at_checked(HEAD_BYTES).ok_or_else(|| Error::form(what, "too short"))?;
@@ -60,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn the_bytes_on_the_wire_never_change() {
+    fn wire_encoding_is_stable() {
         let head = "0200000000000000030000000000000102".to_owned() + "00000000000000090000000000000007";
         let bytes = render_proposal(&mk_proposal(&["a", "b"]));
         assert_eq!(hex::encode(&bytes[..33]), head);
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_proposal_of_another_format_or_cut_short_is_refused_and_never_quoted() {
+    fn invalid_proposal_is_rejected_without_quoting_it() {
         let whole = render_proposal(&mk_proposal(&["hunter2", "b"]));
         let first_ends = 33 + r#"{"text":"hunter2"}"#.len();
         for length in (0..whole.len()).filter(|length| *length != first_ends) {
@@ -80,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_end_the_list_of_an_entry_is_no_proposal() {
+    fn json_injection_in_proposal_is_rejected() {
         let head = &render_proposal(&mk_proposal(&["a"]))[..33];
         for json in [
             r#"{"text":"a"}],"proposals":[{"text":"b"}"#,
@@ -96,7 +97,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_proposal_comes_back_as_it_was_sent(texts in prop::collection::vec(".*", 1..9)) {
+        fn proposal_round_trips(texts in prop::collection::vec(".*", 1..9)) {
             let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
             let sent = mk_proposal(&texts);
             let read = parse_proposal::<TestMachine>(&render_proposal(&sent)).unwrap();
@@ -106,7 +107,7 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = parse_proposal::<TestMachine>(&bytes);
         }
     }

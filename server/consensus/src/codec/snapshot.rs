@@ -1,11 +1,11 @@
-//! The bytes of a snapshot's state: what consensus itself keeps, and the machine's own.
+//! Encoding of a Raft snapshot's state: a consensus header followed by the state machine's bytes.
 //!
 //! ```text
 //! state  = "MUSTHEAD" length:u32be header machine
 //! header = {"format":2,"left":[3],"sessions":{"2":{"generation":4,"first_pending":7,"replies":{"8":[…]}}}}
 //! ```
 //!
-//! `left` are the servers that were members once, `sessions` the [client
+//! `left` lists the former members, and `sessions` holds the [client
 //! sessions](crate::client_sessions).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,10 +35,10 @@ struct SessionForm<R> {
     replies: BTreeMap<u64, Vec<R>>,
 }
 
-/// Puts the parts of a snapshot's state together.
+/// Encodes the client sessions, former members and state machine bytes as a snapshot's state.
 ///
 /// # Errors
-/// [`Error::Form`] for a reply that has no JSON.
+/// Returns [`Error::Form`] if a reply cannot be serialized or the header is too large.
 pub(crate) fn render_state<M: Machine>(
     sessions: &ClientSessions<M>,
     left: &BTreeSet<u64>,
@@ -56,13 +56,13 @@ pub(crate) fn render_state<M: Machine>(
     Ok([MAGIC.as_slice(), &length.to_be_bytes(), &header, machine].concat())
 }
 
-/// Client sessions, servers that have left, and the machine's own bytes.
+/// The parts of a snapshot's state: client sessions, former members and state machine bytes.
 type Parts<'a, M> = (ClientSessions<M>, BTreeSet<u64>, &'a [u8]);
 
-/// Takes apart what [`render_state`] made.
+/// Decodes the output of [`render_state`].
 ///
 /// # Errors
-/// [`Error`].
+/// Returns an [`Error`] if the header is missing, truncated, malformed or in an unsupported format.
 pub(crate) fn parse_state<M: Machine>(bytes: &[u8]) -> Result<Parts<'_, M>, Error> {
     let what = "the header of a snapshot's state";
     let rest = bytes.strip_prefix(MAGIC).ok_or_else(|| Error::form(what, "it has none"))?;
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_bytes_never_change_and_are_read_back() {
+    fn snapshot_encoding_is_stable_and_round_trips() {
         let sessions = r#"{"2":{"generation":4,"first_pending":7,"replies":{"8":[5,6],"10":[7]}}}"#;
         let header = format!(r#"{{"format":2,"left":[3],"sessions":{sessions}}}"#);
         let length = u32::try_from(header.len()).unwrap().to_be_bytes();
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn another_format_and_a_form_that_is_not_known_are_refused() {
+    fn unknown_format_or_field_is_rejected() {
         for (book, says) in [(r#"{"format":3}"#, "format 3"), (r#"{"format":2,"extra":"hunter2"}"#, "Data error")] {
             let bytes = [b"MUSTHEAD\0\0\0".as_slice(), &[book.len() as u8], book.as_bytes()].concat();
             let refused = parse_state::<TestMachine>(&bytes).map(|_| ()).unwrap_err().to_string();
@@ -116,7 +116,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
+        fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
             let _ = parse_state::<TestMachine>(&[MAGIC.as_slice(), &bytes].concat());
         }
     }

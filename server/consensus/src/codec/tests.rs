@@ -37,7 +37,7 @@ fn stored(entry: &Entry<TestMachine>) -> (String, String) {
 }
 
 #[test]
-fn the_stored_bytes_never_change() {
+fn stored_encoding_is_stable() {
     let head = |kind: &str| format!("01{kind}0000000000000102");
     assert_eq!(stored(&mk_entry(EntryPayload::Blank)), (head("00"), String::new()));
     assert_eq!(
@@ -82,7 +82,7 @@ fn the_stored_bytes_never_change() {
 }
 
 #[test]
-fn what_was_stored_is_read_back() {
+fn stored_records_round_trip() {
     for entry in [
         mk_entry(EntryPayload::Blank),
         mk_entry(EntryPayload::Normal(mk_batch(7, &["x"]))),
@@ -106,7 +106,7 @@ fn what_was_stored_is_read_back() {
 }
 
 #[test]
-fn what_this_program_does_not_know_is_refused_and_never_quoted() {
+fn unknown_data_is_rejected_without_quoting_it() {
     let secret = "hunter2";
     let head = |format: u8, kind: u8| [vec![format, kind], vec![0; 8]].concat();
     let unknown_command = format!(r#"{{"now_ms":1,"commands":[{{"brew":"{secret}"}}]}}"#);
@@ -136,7 +136,7 @@ fn what_this_program_does_not_know_is_refused_and_never_quoted() {
 }
 
 #[test]
-fn commands_and_replies_are_not_printed() {
+fn debug_output_omits_command_contents() {
     let batch = mk_batch(1, &["hunter2"]);
     let proposal = mk_proposal(mk_id(8), &["hunter2"]);
     let entry = mk_entry(EntryPayload::Normal(batch.clone()));
@@ -145,7 +145,7 @@ fn commands_and_replies_are_not_printed() {
 }
 
 #[test]
-fn a_full_command_fits_an_entry() {
+fn batch_overhead_stays_within_limit() {
     let most = ProposalId { server: u64::MAX, generation: u64::MAX, sequence: u64::MAX, first_pending: u64::MAX };
     let proposal = mk_proposal(most, &["a"]);
     let full = batch(Stamp { now_ms: u64::MAX }, &[(Some(u64::MAX), proposal.clone())]);
@@ -155,7 +155,7 @@ fn a_full_command_fits_an_entry() {
 
 proptest! {
     #[test]
-    fn any_batch_comes_back_as_it_was_proposed(
+    fn batch_round_trips(
         now_ms: u64,
         texts in prop::collection::vec(prop::collection::vec(".*", 1..4), 0..5),
     ) {
@@ -173,7 +173,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
+    fn arbitrary_bytes_do_not_panic(bytes: Vec<u8>) {
         let _ = parse_entry::<TestMachine>(1, &bytes);
         let _ = parse_vote(&bytes);
         let _ = parse_meta(&bytes);

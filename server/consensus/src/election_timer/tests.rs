@@ -18,7 +18,7 @@ fn begin(vote: Vote, draw: Draw) -> Wait {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_voter_waits_for_the_lease_of_a_leader_and_a_time_of_its_own() {
+async fn timeout_is_leader_lease_plus_random_delay() {
     let (shortest, longest) = (begin(Vote::new_committed(3, 2), nothing), begin(Vote::new_committed(3, 2), all));
     assert_eq!((shortest.patience, longest.patience), (ms(750), ms(900)));
     assert_eq!(begin(Vote::new(3, 2), nothing).patience, ms(300), "without a leader there is no lease");
@@ -27,7 +27,7 @@ async fn a_voter_waits_for_the_lease_of_a_leader_and_a_time_of_its_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_came_too_late_tries_again_soon_and_each_time_within_a_wider_range() {
+async fn split_vote_retries_with_growing_random_range() {
     let own = Vote::new(4, 1);
     let mut wait = begin(own, nothing);
     let mut ranges = Vec::new();
@@ -41,7 +41,7 @@ async fn who_came_too_late_tries_again_soon_and_each_time_within_a_wider_range()
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_two_equals_the_one_with_the_lower_number_gives_way() {
+async fn equal_candidate_with_lower_id_waits_longer() {
     let own = Vote::new(4, 1);
     let mut wait = begin(own, nothing);
     wait.heed(ElectionEvent::EqualCandidate(own), Instant::now(), Timings::default(), nothing);
@@ -49,7 +49,7 @@ async fn of_two_equals_the_one_with_the_lower_number_gives_way() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_has_less_of_the_log_leaves_it_to_the_other() {
+async fn candidate_with_shorter_log_waits_longer() {
     let own = Vote::new(4, 1);
     let mut wait = begin(own, nothing);
     wait.heed(ElectionEvent::LogTooShort(own), Instant::now(), Timings::default(), nothing);
@@ -57,7 +57,7 @@ async fn who_has_less_of_the_log_leaves_it_to_the_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_speaks_after_a_stall_or_a_failed_pre_vote_gets_its_whole_time_again() {
+async fn leader_contact_resets_extended_timeout() {
     let mut wait = begin(Vote::new_committed(3, 2), nothing);
     let (heard, woke) = (Instant::now(), Instant::now() + ms(3000));
     assert!(!wait.is_over(heard + ms(750), heard, woke, Timings::default()));
@@ -66,7 +66,7 @@ async fn a_leader_that_speaks_after_a_stall_or_a_failed_pre_vote_gets_its_whole_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_connection_ended_is_waited_for_until_others_may_vote_and_longer_once_it_speaks_again() {
+async fn leader_disconnect_shortens_timeout_until_next_contact() {
     let mut wait = begin(Vote::new_committed(3, 2), nothing);
     let heard = Instant::now();
     tokio::time::advance(ms(20)).await;
@@ -80,7 +80,7 @@ async fn a_leader_whose_connection_ended_is_waited_for_until_others_may_vote_and
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_that_stood_still_listens_before_it_stands_and_only_once() {
+async fn stalled_process_extends_timeout_once() {
     let timings = Timings::default();
     let mut wait = begin(Vote::new_committed(3, 2), nothing);
     let (heard, until) = (Instant::now(), Instant::now() + ms(750));
@@ -95,14 +95,14 @@ async fn a_process_that_stood_still_listens_before_it_stands_and_only_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn two_that_stand_at_once_and_one_with_less_of_the_log_do_not_hinder_each_other_for_long() {
+async fn competing_candidates_elect_longer_log_within_few_terms() {
     let mut group = Group::of(&[1, 2, 3], 1_000_000).await;
     for _ in 0..5 {
         let leader = group.leader().await;
         let killed = leader.status().id;
         let [behind, ahead]: [u64; 2] =
             (1..=3).filter(|id| *id != killed).collect::<Vec<_>>().try_into().expect("two are left");
-        // One of them misses what the other has.
+        // Make one follower miss an entry that the other has.
         group.mesh.cut(killed, behind);
         write(&leader, "not on all").await.unwrap();
         let term = leader.status().term;

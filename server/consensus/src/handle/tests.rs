@@ -9,7 +9,7 @@ use crate::{Clock, ProposeError, Role, Update, batcher};
 
 const LONG: Duration = Duration::from_secs(20);
 
-/// A clock that tests set.
+/// A clock whose time is set by the test.
 #[derive(Default)]
 struct SetClock(AtomicU64);
 
@@ -39,7 +39,7 @@ fn texts(consensus: &Consensus<TestMachine>) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proposed_command_is_applied_answered_and_readable() {
+async fn proposed_command_is_applied_and_readable() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     assert_eq!(write(&consensus, "a").await, Ok(1));
@@ -52,7 +52,7 @@ async fn a_proposed_command_is_applied_answered_and_readable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_group_is_founded_once() {
+async fn initialize_creates_group_only_once() {
     let home = tempfile::tempdir().unwrap();
     let consensus = Consensus::<TestMachine>::open(Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
     let peer = Peer { address: "a:1".into() };
@@ -63,7 +63,7 @@ async fn a_group_is_founded_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_is_there_after_a_restart_in_order() {
+async fn writes_survive_restart_in_order() {
     let home = tempfile::tempdir().unwrap();
     for round in 0..3_usize {
         let consensus = open(&home).await;
@@ -74,7 +74,7 @@ async fn everything_is_there_after_a_restart_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stopped_server_saved_a_snapshot_and_freed_the_directory() {
+async fn shutdown_saves_snapshot_and_unlocks_directory() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     write(&consensus, "a").await.unwrap();
@@ -87,7 +87,7 @@ async fn a_stopped_server_saved_a_snapshot_and_freed_the_directory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_server_on_the_directory_is_refused() {
+async fn second_server_on_same_directory_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let refused = Consensus::<TestMachine>::open(Options::new(home.path(), 1), Arc::new(NoPeers))
@@ -124,7 +124,7 @@ async fn concurrent_commands_share_entries_and_fsyncs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_beyond_the_bound_is_refused_and_the_largest_is_not() {
+async fn command_size_limit_is_exact() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let quotes = r#"{"text":""}"#.len() + 1;
@@ -139,7 +139,7 @@ async fn a_command_beyond_the_bound_is_refused_and_the_largest_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn more_waiting_commands_than_there_is_room_for_are_refused_at_once() {
+async fn full_queue_rejects_commands_immediately() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let taken = consensus.inner.queue.room.clone().try_acquire_many_owned(4096).unwrap();
@@ -151,7 +151,7 @@ async fn more_waiting_commands_than_there_is_room_for_are_refused_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_without_a_group_does_not_lead() {
+async fn uninitialized_server_has_no_leader() {
     let home = tempfile::tempdir().unwrap();
     let consensus = Consensus::<TestMachine>::open(Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
     let refused = consensus.propose(Write::new("a"), Duration::from_millis(50)).await;
@@ -162,9 +162,9 @@ async fn a_server_without_a_group_does_not_lead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn time_never_goes_back_not_even_across_a_restart() {
+async fn timestamps_are_monotonic_across_restarts() {
     let home = tempfile::tempdir().unwrap();
-    // It goes on meanwhile, so what is written is a little later.
+    // Fleet time keeps running, so the written timestamp is slightly later than expected.
     for (clock_ms, expected_ms) in [(1_000_000, 1_000_000), (400_000, 1_000_000), (2_000_000, 2_000_000)] {
         let mut options = Options::new(home.path(), 1);
         options.clock = Arc::new(SetClock(AtomicU64::new(clock_ms)));
@@ -177,7 +177,7 @@ async fn time_never_goes_back_not_even_across_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn watchers_see_each_change_and_the_end() {
+async fn watcher_receives_changes_and_ends_at_shutdown() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let mut watch = consensus.watch(|_| true);
@@ -190,7 +190,7 @@ async fn watchers_see_each_change_and_the_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn snapshots_bound_the_log_and_the_older_one_can_stand_in() {
+async fn corrupt_snapshot_falls_back_to_older_snapshot() {
     let home = tempfile::tempdir().unwrap();
     let mut options = Options::new(home.path(), 1);
     options.snapshot_every = 10;
@@ -214,7 +214,7 @@ async fn snapshots_bound_the_log_and_the_older_one_can_stand_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_start_has_a_number_of_its_own() {
+async fn generation_increases_with_every_start() {
     let home = tempfile::tempdir().unwrap();
     for start in 1..=3 {
         let consensus = open(&home).await;
@@ -230,7 +230,7 @@ async fn each_start_has_a_number_of_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_may_act_in_its_own_term_only() {
+async fn fenced_proposal_from_earlier_term_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let term = consensus.leadership().wait_for(Option::is_some).await.unwrap().unwrap();

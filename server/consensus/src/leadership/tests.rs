@@ -9,14 +9,14 @@ use crate::{Consensus, Role};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_leader_whose_disk_hangs_does_not_believe_that_it_leads() {
+async fn leader_with_hung_disk_gives_up_leadership() {
     let disk = Memory::default();
     let group = Group::on(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let leader = group.server(1);
     let mut leadership = leader.leadership();
     leadership.wait_for(Option::is_some).await.unwrap();
     disk.hold_syncs(true);
-    // Its core waits for the disk from here on, and turns no more.
+    // From here on, the leader's openraft core is blocked on the disk.
     let stuck = tokio::spawn({
         let leader = leader.clone();
         async move { write(&leader, "stuck").await }
@@ -33,7 +33,7 @@ async fn a_leader_whose_disk_hangs_does_not_believe_that_it_leads() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_leader_does_not_acknowledge_what_only_the_others_have_on_their_disks() {
+async fn leader_acknowledges_only_after_its_own_fsync() {
     let disk = Memory::default();
     let group = Group::on(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
     let (leader, others) = (group.server(1), [group.server(2), group.server(3)]);
@@ -45,7 +45,7 @@ async fn a_leader_does_not_acknowledge_what_only_the_others_have_on_their_disks(
         async move { write(&leader, "on two disks").await }
     });
     until(|| others.iter().all(|other| last(other) > before).then_some(())).await;
-    // Long enough for their answers, and shorter than an election.
+    // Long enough for the followers to respond, and shorter than an election timeout.
     let early = tokio::time::timeout(Duration::from_millis(200), &mut written).await;
     assert!(early.is_err(), "acknowledged, and not on the leader's own disk: {early:?}");
     disk.hold_syncs(false);

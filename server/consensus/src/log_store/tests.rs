@@ -11,17 +11,18 @@ use super::*;
 use crate::machine::test_machine::{TestMachine, mk_batch};
 use crate::state_machine::StateMachine;
 
-/// What a log is told whose entries may all be purged.
+/// Returns a snapshot index that allows every entry to be purged.
 fn all_saved() -> watch::Receiver<Option<u64>> {
     watch::channel(Some(u64::MAX)).1
 }
 
 struct Builder;
 
-/// What must live as long as the store.
+/// Keeps the data directory and the storage thread alive as long as the store.
 struct Guard(Option<(DataDirectory, TempDir, StoreThread)>);
 
-/// The suite lets go of this before the store, which still writes: its disk goes last.
+/// The suite drops the guard while the store is still writing, so the directory is removed only
+/// after the storage thread has exited.
 impl Drop for Guard {
     fn drop(&mut self) {
         if let Some((directory, home, thread)) = self.0.take() {
@@ -52,7 +53,7 @@ impl StoreBuilder<Config, LogStore<TestMachine>, StateMachine<TestMachine>, Guar
 
 #[test]
 #[ignore = "e2e: slow"]
-fn openrafts_own_suite_is_content_with_the_store() {
+fn store_passes_openraft_conformance_suite() {
     Suite::test_all(Builder).unwrap();
 }
 
@@ -65,12 +66,12 @@ fn mk_entry(term: u64, index: u64) -> Entry<TestMachine> {
     Entry::<TestMachine> { log_id: mk_id(term, index), payload: EntryPayload::Normal(batch) }
 }
 
-/// Opens the log in a directory, does something with it, closes it again.
+/// Opens the log in `home`, runs `work` on it, and closes it.
 async fn with_log<T>(home: &TempDir, work: impl AsyncFnOnce(&mut LogStore<TestMachine>) -> T) -> T {
     with_log_after(home, all_saved(), work).await
 }
 
-/// The same with snapshots that reach as far as `saved` says.
+/// Like `with_log`, with `saved` as the last index covered by a durable snapshot.
 async fn with_log_after<T>(
     home: &TempDir,
     saved: watch::Receiver<Option<u64>>,
@@ -95,7 +96,7 @@ async fn indices(log: &mut LogStore<TestMachine>) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restart_finds_vote_log_purge_point_and_committed_position() {
+async fn restart_recovers_vote_log_purge_point_and_commit_index() {
     let home = tempfile::tempdir().unwrap();
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(3)).await.unwrap();
@@ -117,13 +118,13 @@ async fn a_restart_finds_vote_log_purge_point_and_committed_position() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_entry_is_purged_before_a_snapshot_that_holds_it_is_durable() {
+async fn purge_waits_for_durable_snapshot() {
     let home = tempfile::tempdir().unwrap();
     let entries = async |log: &mut LogStore<TestMachine>| {
         log.save_vote(&mk_vote(1)).await.unwrap();
         log.blocking_append((0..20).map(|index| mk_entry(1, index))).await.unwrap();
     };
-    // The leader's snapshot reaches 15 and is being saved when the power fails.
+    // Simulate a power failure while the leader's snapshot up to index 15 is being saved.
     let (saved, reach) = watch::channel(Some(9));
     with_log_after(&home, reach.clone(), async |log| {
         entries(log).await;
@@ -143,7 +144,7 @@ async fn no_entry_is_purged_before_a_snapshot_that_holds_it_is_durable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_entries_come_from_disk_and_new_ones_from_memory() {
+async fn old_entries_come_from_disk_and_new_from_cache() {
     let home = tempfile::tempdir().unwrap();
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(2)).await.unwrap();
@@ -161,7 +162,7 @@ async fn old_entries_come_from_disk_and_new_ones_from_memory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_to_a_peer_is_bounded_in_bytes() {
+async fn replication_message_size_is_bounded() {
     let home = tempfile::tempdir().unwrap();
     let large = |index| {
         let batch = mk_batch(0, &[&"x".repeat(MESSAGE_BYTES_MAX / 3)]);
@@ -180,7 +181,7 @@ async fn a_message_to_a_peer_is_bounded_in_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_without_the_vote_that_made_it_is_refused() {
+async fn log_newer_than_stored_vote_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     with_log(&home, async |log| {
         log.save_vote(&mk_vote(1)).await.unwrap();
@@ -191,12 +192,12 @@ async fn a_log_without_the_vote_that_made_it_is_refused() {
     let (store, thread, opened) = Store::open(&directory, 1).unwrap();
     let refused = LogStore::<TestMachine>::open(store, 1, &opened, all_saved()).await.map(|_| ()).unwrap_err();
     assert!(matches!(refused, muster_storage::Error::Damaged { .. }), "{refused}");
-    // Closing writes: before the directory is removed.
+    // Closing the store writes to the directory, so wait for it before the directory is removed.
     tokio::task::spawn_blocking(move || thread.join()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_starts_again_leads_no_more() {
+async fn restarted_leader_does_not_resume_leadership() {
     let home = tempfile::tempdir().unwrap();
     let led = Vote { leader_id: openraft::LeaderId::new(3, 1), committed: true };
     with_log(&home, async |log| log.save_vote(&led).await.unwrap()).await;
@@ -205,7 +206,7 @@ async fn a_leader_that_starts_again_leads_no_more() {
 }
 
 #[tokio::test]
-async fn entries_leave_the_cache_one_commit_after_their_own_and_are_then_read_from_disk() {
+async fn committed_entries_are_evicted_and_read_from_disk() {
     with_log(&tempfile::tempdir().unwrap(), async |log| {
         let payload = |index| EntryPayload::Normal(mk_batch(index, &[&"x".repeat(20_000)]));
         let entries: Vec<_> =

@@ -1,4 +1,4 @@
-//! A small machine for the tests of consensus: it numbers what it is told and remembers it.
+//! A small state machine for the consensus tests. It stores and numbers the notes written to it.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +12,9 @@ use crate::codec;
 use crate::proposal::{Proposal, ProposalId};
 use crate::types::Batch;
 
-/// Notes that begin with it came with the second version.
+/// The prefix of notes that require state version 2.
 pub const NEWER: &str = "newer";
-/// Notes that begin with it can wait for others.
+/// The prefix of notes that may be delayed for batching.
 pub const CAN_WAIT: &str = "can wait";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,12 +40,12 @@ impl Write {
     }
 }
 
-/// A proposal of these notes.
+/// Builds a proposal that writes the given notes.
 pub fn mk_proposal(id: ProposalId, texts: &[&str]) -> Proposal<TestMachine> {
     codec::pack(id, texts.iter().map(|text| codec::Rendered::new(Write::new(*text)).unwrap()).collect())
 }
 
-/// A batch that belongs to no client session: all of it is carried out.
+/// Builds a batch without a client session, which is always applied in full.
 pub fn mk_batch(now_ms: u64, texts: &[&str]) -> Batch<TestMachine> {
     let commands: Vec<Write> = texts.iter().map(|text| Write::new(*text)).collect();
     let commands = serde_json::to_string(&commands).unwrap();
@@ -54,7 +54,7 @@ pub fn mk_batch(now_ms: u64, texts: &[&str]) -> Batch<TestMachine> {
 
 impl Machine for TestMachine {
     type Command = Write;
-    /// How many notes there are with this one.
+    /// The number of notes, including the new one.
     type Reply = u64;
     type Change = String;
 

@@ -9,7 +9,7 @@ use crate::{ReadError, Role};
 const MANY: u64 = 1_000_000;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_servers_elect_one_and_hold_the_same() {
+async fn three_servers_elect_leader_and_replicate() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     for number in 0..10 {
         write(&group.leader().await, &number.to_string()).await.unwrap();
@@ -22,7 +22,7 @@ async fn three_servers_elect_one_and_hold_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_others_go_on_when_the_leader_is_killed_and_it_comes_back_as_a_follower() {
+async fn killed_leader_is_replaced_and_rejoins_as_follower() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
     write(&leader, "before").await.unwrap();
@@ -40,7 +40,7 @@ async fn the_others_go_on_when_the_leader_is_killed_and_it_comes_back_as_a_follo
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_learner_that_missed_the_log_gets_a_snapshot_and_can_vote_and_leave() {
+async fn late_learner_gets_snapshot_and_can_be_promoted() {
     let mut group = Group::of(&[1, 2], 10).await;
     let leader = group.server(1);
     for number in 0..60 {
@@ -63,7 +63,7 @@ async fn a_learner_that_missed_the_log_gets_a_snapshot_and_can_vote_and_leave() 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn leadership_is_handed_over_and_nothing_is_lost() {
+async fn leadership_transfer_loses_no_writes() {
     for voters in [vec![1, 2, 3], vec![1, 2, 3, 4, 5]] {
         let group = Group::of(&voters, MANY).await;
         let first = group.server(1);
@@ -82,8 +82,8 @@ async fn leadership_is_handed_over_and_nothing_is_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn what_a_leader_does_as_such_goes_on_until_another_is_elected_and_so_it_may_be_what_hands_over() {
-    // With five voters the leader is silent for a while before the next one stands.
+async fn leader_keeps_acting_until_transfer_completes() {
+    // With 5 voters, the leader waits for the leases to expire before its successor campaigns.
     let group = Group::of(&[1, 2, 3, 4, 5], MANY).await;
     let leader = group.server(1);
     until(|| (leader.status().members[&2].lag_entries == Some(0)).then_some(())).await;
@@ -102,7 +102,7 @@ async fn what_a_leader_does_as_such_goes_on_until_another_is_elected_and_so_it_m
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_leader_that_stops_while_others_write_hands_over_and_does_not_wait_for_them_to_end() {
+async fn leader_shutdown_under_load_is_prompt_and_lossless() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let done = Arc::new(AtomicBool::new(false));
     let writers: Vec<_> = (0..16)
@@ -122,8 +122,8 @@ async fn a_leader_that_stops_while_others_write_hands_over_and_does_not_wait_for
     until(|| (texts(&group.server(2)).len() > 100).then_some(())).await;
     let stopped = tokio::time::timeout(STOP_WAIT_MAX, group.server(1).shutdown()).await;
     assert!(stopped.is_ok(), "what others send never ends");
-    // One of them leads already, or they elect: a leader as young as this one may not be let go at
-    // once.
+    // Either the transfer succeeded or an election follows: a recently elected leader may not be
+    // able to transfer leadership immediately.
     until(|| [2, 3].iter().any(|id| group.server(*id).status().role == Role::Leader).then_some(())).await;
     let there = texts(&group.server(2)).len();
     until(|| (texts(&group.server(2)).len() > there + 100).then_some(())).await;
@@ -142,7 +142,7 @@ async fn a_leader_that_stops_while_others_write_hands_over_and_does_not_wait_for
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn the_leader_knows_who_answers_and_followers_claim_nothing() {
+async fn only_leader_reports_peer_liveness() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     let silence = |id| leader.status().members[&id].silence_ms;
@@ -155,7 +155,7 @@ async fn the_leader_knows_who_answers_and_followers_claim_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn what_makes_no_sense_is_refused() {
+async fn invalid_membership_changes_are_rejected() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     assert_eq!(leader.change_voters([].into()).await, Err(MembershipError::NoVoter));
@@ -171,13 +171,14 @@ async fn what_makes_no_sense_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn the_next_leader_finishes_a_joint_configuration() {
+async fn next_leader_finishes_joint_configuration() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     group.start(4).await;
     leader.add_learner(4, peer(4)).await.unwrap();
     group.agree(&[1, 2, 3, 4]).await;
-    // The new majority needs one of these, so the joint configuration is begun and does not commit.
+    // The new quorum needs one of these servers, so the joint configuration is appended but does
+    // not commit.
     group.mesh.isolate(3);
     group.mesh.isolate(4);
     let change = tokio::spawn({
@@ -206,7 +207,7 @@ async fn until_refused(ask: impl AsyncFn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn who_left_is_refused_and_a_server_without_a_log_votes_for_nobody() {
+async fn removed_server_is_rejected_and_empty_server_never_votes() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     group.server(1).remove(3).await.unwrap();
     let peer = group.server(2).peer();
@@ -230,11 +231,11 @@ async fn who_left_is_refused_and_a_server_without_a_log_votes_for_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_was_approved_out_of_turn_is_heard_and_who_left_since_is_not() {
+async fn unknown_certified_voter_is_accepted_until_removed() {
     let mut group = Group::of(&[1, 2, 9], MANY).await;
     let second = group.server(2).peer();
     let ballot = || openraft::raft::VoteRequest::new(openraft::Vote::new(0, 8), None);
-    // It joined, votes and stands, and this server has not heard of it.
+    // Server 8 acts as a voter whose promotion has not reached this server's log yet.
     assert!(second.vote(voter(8), ballot()).await.is_ok());
     group.start(8).await;
     group.server(1).add_learner(8, peer(8)).await.unwrap();
@@ -244,13 +245,13 @@ async fn who_was_approved_out_of_turn_is_heard_and_who_left_since_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_that_may_still_be_lost_is_not_said_to_be_made() {
+async fn uncommitted_membership_change_is_reported_as_busy() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
     group.start(4).await;
     leader.add_learner(4, peer(4)).await.unwrap();
     group.mesh.isolate(1);
-    // Nobody hears of it, so it stays open.
+    // The leader is isolated, so the removal stays uncommitted.
     let removing = leader.remove(4);
     let removed = until(|| (!leader.status().members.contains_key(&4)).then_some(()));
     tokio::select! {
@@ -266,7 +267,7 @@ async fn a_change_that_may_still_be_lost_is_not_said_to_be_made() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_leader_that_has_not_heard_of_its_successor_does_not_confirm_members() {
+async fn stale_leader_does_not_confirm_membership() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let former = group.server(1);
     group.start(4).await;
@@ -285,7 +286,7 @@ async fn a_leader_that_has_not_heard_of_its_successor_does_not_confirm_members()
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_server_that_was_away_learns_of_the_rest_from_a_leader_it_does_not_know() {
+async fn partitioned_server_catches_up_from_unknown_leader() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
     let leader = group.server(1);
@@ -302,7 +303,7 @@ async fn a_server_that_was_away_learns_of_the_rest_from_a_leader_it_does_not_kno
         until_led_by(&group, 4).await;
     }
     drop(leader);
-    // Now a majority needs the one that was away, and the one that it has never heard of leads.
+    // A quorum now needs server 3, which was partitioned and does not know the current leader.
     group.kill(1);
     group.kill(2);
     group.mesh.mend();
@@ -324,14 +325,14 @@ async fn until_led_by(group: &Group, id: crate::ServerId) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_follower_reads_what_the_leader_has_acknowledged_and_not_without_it() {
+async fn follower_reads_are_linearizable_and_need_leader() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     for number in 0..20_u64 {
         write(&group.server(1), &number.to_string()).await.unwrap();
         let seen = group.server(3).linearizable_read(crate::mesh::LONG, |machine| machine.notes.len() as u64).await;
         assert_eq!(seen, Ok(number + 1));
     }
-    // One that was told of an entry which was then lost with its leader asks again.
+    // A follower retries if its read index names an entry that was lost with the leader.
     group.mesh.mislead(3);
     let seen = group.server(3).linearizable_read(crate::mesh::LONG, |machine| machine.notes.len()).await;
     assert_eq!(seen, Ok(20));

@@ -20,7 +20,7 @@ fn mk_append(vote: Vote, previous: LogId, indices: &[u64]) -> Append<TestMachine
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn entries_that_leave_a_gap_are_refused_and_the_server_goes_on() {
+async fn entries_with_gap_are_rejected_without_stopping_server() {
     let group = Group::of(&[1, 2, 3], 1_000_000).await;
     let leader = group.server(1);
     write(&leader, "before").await.unwrap();
@@ -41,20 +41,20 @@ async fn entries_that_leave_a_gap_are_refused_and_the_server_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_that_was_promoted_since_is_known_by_its_certificate() {
+async fn newly_promoted_voter_is_accepted_by_certificate() {
     let mut group = Group::of(&[1, 2], 1_000_000).await;
     group.start(3).await;
     group.server(1).add_learner(3, peer(3)).await.unwrap();
     group.agree(&[1, 2, 3]).await;
     let peer = group.server(2).peer();
-    // Of a term that has passed: it is looked at, and changes nothing.
+    // The term is old, so the request is authorized but changes nothing.
     let ballot = |id| Ballot::new(Vote::new(0, id), None);
     let learner = |id| Sender { id, votes: false };
     assert!(peer.vote(voter(3), ballot(3)).await.is_ok() && peer.vote(voter(9), ballot(9)).await.is_ok());
     assert_eq!(peer.vote(learner(3), ballot(3)).await.err(), Some(PeerError::NotAVoter { from: 3 }));
     assert_eq!(peer.vote(learner(9), ballot(9)).await.err(), Some(PeerError::NotAMember { from: 9 }));
     assert_eq!(peer.pre_vote(learner(3), None).await, Err(PeerError::NotAVoter { from: 3 }));
-    // Its own log says of server 1 that it votes.
+    // This server's own log lists server 1 as a voter.
     assert!(peer.vote(learner(1), ballot(1)).await.is_ok());
     assert_eq!(peer.vote(voter(1), ballot(3)).await.err(), Some(PeerError::NotItsOwn { from: 1 }));
     group.stop().await;

@@ -20,7 +20,7 @@ fn done(replies: &[u64]) -> Outcome<TestMachine> {
 }
 
 #[test]
-fn each_caller_gets_its_own_reply_and_the_room_is_free_again() {
+fn each_caller_gets_its_own_reply() {
     let pending = PendingProposals::<TestMachine>::new(1, 4);
     let (first, mut one, _) = mk_waiting("a");
     let (second, mut two, _) = mk_waiting("b");
@@ -34,7 +34,7 @@ fn each_caller_gets_its_own_reply_and_the_room_is_free_again() {
 }
 
 #[test]
-fn the_floor_is_the_lowest_number_that_is_still_waited_for() {
+fn first_pending_is_lowest_incomplete_sequence() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let numbers: Vec<_> = (0..3)
         .map(|_| {
@@ -50,7 +50,7 @@ fn the_floor_is_the_lowest_number_that_is_still_waited_for() {
 }
 
 #[test]
-fn what_was_given_up_before_it_left_never_leaves() {
+fn command_cancelled_before_sending_is_never_sent() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let (kept, _answer, kept_slip) = mk_waiting("kept");
     let (given_up, _gone, cancellation) = mk_waiting("given up");
@@ -65,7 +65,7 @@ fn what_was_given_up_before_it_left_never_leaves() {
 }
 
 #[test]
-fn what_left_for_another_server_is_sent_again_as_it_was_even_if_that_did_not_take_it() {
+fn forwarded_proposal_is_resent_unchanged() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let (first, one, cancellation) = mk_waiting("a");
     let (second, mut two, _) = mk_waiting("b");
@@ -81,7 +81,7 @@ fn what_left_for_another_server_is_sent_again_as_it_was_even_if_that_did_not_tak
 }
 
 #[test]
-fn what_somebody_may_have_taken_is_sent_again_as_it_was_while_anybody_waits() {
+fn proposal_with_unknown_outcome_is_resent_while_caller_waits() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let (first, one, _) = mk_waiting("a");
     let (second, two, cancellation) = mk_waiting("b");
@@ -97,7 +97,7 @@ fn what_somebody_may_have_taken_is_sent_again_as_it_was_while_anybody_waits() {
 }
 
 #[test]
-fn a_window_bounds_how_far_numbers_run_ahead() {
+fn window_limits_pending_sequence_numbers() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let mut answers = Vec::new();
     while pending.has_room() {
@@ -113,7 +113,7 @@ fn a_window_bounds_how_far_numbers_run_ahead() {
 }
 
 #[test]
-fn a_snapshot_answers_what_its_entries_would_have() {
+fn installed_snapshot_completes_pending_proposals() {
     let pending = PendingProposals::<TestMachine>::new(1, 4);
     let (first, mut one, _) = mk_waiting("a");
     let (second, mut two, _) = mk_waiting("b");
@@ -131,7 +131,7 @@ fn a_snapshot_answers_what_its_entries_would_have() {
 }
 
 #[test]
-fn a_refusal_of_the_log_reaches_every_caller() {
+fn rejected_outcome_is_returned_to_caller() {
     for (outcome, error) in [(Outcome::Fenced, ProposeError::Fenced), (Outcome::Dead, ProposeError::Unavailable)] {
         let pending = PendingProposals::<TestMachine>::new(1, 1);
         let (waiting, mut answer, _) = mk_waiting("a");
@@ -143,7 +143,7 @@ fn a_refusal_of_the_log_reaches_every_caller() {
 }
 
 #[test]
-fn a_server_that_stops_promises_nothing_of_what_is_under_way() {
+fn shutdown_reports_in_flight_proposals_as_timed_out() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     let (sent, mut sent_answer, _) = mk_waiting("sent");
     let (back, mut back_answer, _) = mk_waiting("came back");
@@ -159,7 +159,7 @@ fn a_server_that_stops_promises_nothing_of_what_is_under_way() {
 }
 
 #[test]
-fn a_late_refusal_says_nothing_of_an_earlier_attempt() {
+fn rejection_after_resend_is_reported_as_timeout() {
     let pending = PendingProposals::<TestMachine>::new(1, 1);
     for (attempts, expected) in [(1, ProposeError::Malformed), (2, ProposeError::TimedOut)] {
         let (waiting, mut answer, _) = mk_waiting("a");

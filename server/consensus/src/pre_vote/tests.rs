@@ -11,7 +11,7 @@ fn wins(voters: &[&[ServerId]], answers: &[(ServerId, PreVote)]) -> bool {
 }
 
 #[test]
-fn it_takes_a_majority_of_each_set_of_voters() {
+fn pre_vote_needs_quorum_of_each_voter_set() {
     assert!(wins(&[&[1]], &[]));
     assert!(wins(&[&[1, 2, 3]], &[(2, LeaderHeard), (3, Granted)]));
     assert!(!wins(&[&[1, 2, 3]], &[(2, LeaderHeard), (3, LogTooShort), (4, Granted)]));
@@ -22,7 +22,7 @@ fn it_takes_a_majority_of_each_set_of_voters() {
 }
 
 #[test]
-fn those_who_hear_a_leader_count_once_that_leader_has_given_up() {
+fn followers_count_when_their_leader_grants_pre_vote() {
     let five: &[&[ServerId]] = &[&[1, 2, 3, 4, 5]];
     assert!(wins(five, &[(2, GrantedByLeader), (3, LeaderHeard)]));
     assert!(!wins(five, &[(2, Granted), (3, LeaderHeard)]));
@@ -30,7 +30,7 @@ fn those_who_hear_a_leader_count_once_that_leader_has_given_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_is_about_to_end_delays_the_answer_and_only_a_renewed_one_refuses() {
+async fn pre_vote_waits_for_lease_and_rejects_only_if_renewed() {
     let ms = Duration::from_millis;
     let election_events = ElectionEvents::new();
     let liveness = PeerLiveness::new(1);
@@ -51,7 +51,7 @@ async fn a_lease_that_is_about_to_end_delays_the_answer_and_only_a_renewed_one_r
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_voters_are_answered_and_an_answer_changes_nothing() {
+async fn pre_vote_accepts_only_voters_and_changes_no_state() {
     let group = Group::of(&[1, 2, 3], 1_000_000).await;
     let (leader, follower) = (group.server(1), group.server(2));
     write(&leader, "before").await.unwrap();

@@ -1,29 +1,29 @@
-//! How long the first commands of an entry wait for more.
+//! Decides how long the first commands of an entry wait for more.
 //!
 //! An entry costs the same messages, fsyncs and wake-ups on every server, however many commands it
 //! holds. Callers tend to send their next command right after a reply, so the proposer briefly
 //! waits for as many commands as the previous entry had. A single caller never waits.
 //!
-//! Agents that attach do not wait for each other's replies, so they come one by one. While many of
-//! them come, and nothing else, batches are some tens of milliseconds apart: on a follower, and
-//! again on the leader.
+//! Connecting agents do not wait for each other's replies, so their commands arrive one by one.
+//! During a burst of only such commands, batches are sent tens of milliseconds apart, on a follower
+//! and again on the leader.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The time between two batches of commands that can wait, for each command of the first batch.
-/// There is none after a batch of one.
+/// The interval between batches in a burst, per command of the previous batch. There is no interval
+/// after a batch of 1 command.
 const BURST_FOR_EACH: Duration = Duration::from_millis(2);
 
-/// The bounds of that time.
+/// The bounds of the interval between batches in a burst.
 const BURST_MIN: Duration = Duration::from_millis(25);
 const BURST_MAX: Duration = Duration::from_millis(60);
 
-/// The wait for more commands is this long for each command of the previous batch.
+/// The wait for more commands, per command of the previous batch.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
 
-/// The bounds of that wait.
+/// The bounds of the wait for more commands.
 const WAIT_MIN: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(8);
 
@@ -32,11 +32,11 @@ const WAIT_MAX: Duration = Duration::from_millis(8);
 pub(super) struct Delay {
     /// When the commands are sent, even if no more arrive.
     pub(super) until: Instant,
-    /// More commands that can wait do not end it.
+    /// Whether this is a burst delay, which further delayable commands do not end.
     pub(super) is_burst: bool,
 }
 
-/// Decides when enough is there for the next entry or proposal.
+/// Decides when enough commands are queued to send the next entry or proposal.
 #[derive(Debug, Default)]
 pub(super) struct BatchDelay {
     /// The number of commands in the previous batch.
@@ -46,8 +46,8 @@ pub(super) struct BatchDelay {
 }
 
 impl BatchDelay {
-    /// How to wait for more commands, given that `waiting` are queued, and whether all of
-    /// them can wait and leave room for more. `None` means send now.
+    /// Returns the delay before sending the `waiting` queued commands, or `None` to send now.
+    /// `can_wait` is true if all of them may be delayed and the batch is not full.
     pub(super) fn of(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Delay> {
         let for_last = |each: Duration| each.saturating_mul(u32::try_from(self.last).unwrap_or(u32::MAX));
         let interval = for_last(BURST_FOR_EACH).clamp(BURST_MIN, BURST_MAX);
@@ -76,7 +76,7 @@ mod tests {
     use crate::batcher::ENTRY_COMMANDS_MAX;
 
     #[test]
-    fn a_lone_command_never_waits_and_others_wait_shortly_for_as_many_as_went_before() {
+    fn single_command_is_immediate_and_batches_wait_briefly() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         assert_eq!(batch_delay.of(1, false, now), None);
         batch_delay.sent(1, now);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn the_wait_is_bounded_however_many_went_before() {
+    fn batch_delay_is_bounded() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, wait) in [(2, WAIT_MIN), (ENTRY_COMMANDS_MAX, WAIT_MAX)] {
             batch_delay.sent(last, now);
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_that_can_wait_do_so_only_in_a_burst_and_never_hold_up_another() {
+    fn burst_delay_never_holds_up_urgent_commands() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         batch_delay.sent(1, now);
         assert_eq!(batch_delay.of(1, true, now), None, "there is no burst");
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_of_a_larger_burst_are_further_apart_up_to_a_bound() {
+    fn burst_interval_grows_with_batch_size_up_to_limit() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         for (last, interval) in [(20, 20 * BURST_FOR_EACH), (ENTRY_COMMANDS_MAX, BURST_MAX)] {
             batch_delay.sent(last, now);

@@ -1,4 +1,4 @@
-//! A server that follows sends its proposals to the leader.
+//! Forwards a follower's proposals to the leader.
 
 use std::time::Duration;
 
@@ -22,18 +22,18 @@ const UNREACHED_PAUSE: Duration = Duration::from_millis(50);
 /// The result of forwarding a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ForwardOutcome {
-    /// The leader has carried it out.
+    /// The leader has applied the proposal.
     CarriedOut,
-    /// The leader did not take it.
+    /// The leader rejected the proposal; it can be retried.
     Refused,
-    /// Some server may have it in its log.
+    /// The proposal may be in some server's log.
     Unknown,
-    /// No leader will ever take it.
+    /// The proposal is invalid; no leader will accept it.
     Malformed,
 }
 
 impl<M: Machine> Running<M> {
-    /// Sends one proposal to the leader. False if nothing waits.
+    /// Sends one proposal to the leader. Returns false if nothing is queued.
     pub(super) fn forward_proposal(&mut self, leader: ServerId, peer: Peer) -> bool {
         let Some(sequence) = self.again.pop_first().or_else(|| self.pack_for_leader()) else { return false };
         let Some((fence, proposal)) = self.parts.pending.send(sequence) else { return true };
@@ -51,7 +51,7 @@ impl<M: Machine> Running<M> {
                 biased;
                 answer = in_time(FORWARD_WITHIN, transport.forward(leader, &peer, proposal, FORWARD_WITHIN)) => Some(answer),
                 () = moved(&mut there, leader) => None,
-                // A server that is cut off keeps its term, and openraft goes on naming that leader.
+                // A partitioned server keeps its term, so openraft keeps reporting the old leader.
                 true = async { leader_lost.wait_for(|lost| *lost).await.is_ok() } => None,
             };
             let (outcome, pause) = forward_outcome(answer.as_ref());
@@ -76,8 +76,8 @@ impl<M: Machine> Running<M> {
         self.forwarding -= 1;
         let pending = &self.parts.pending;
         match outcome {
-            // The callers are answered when this server applies the entry, which may have happened
-            // already.
+            // The callers get their replies when this server applies the entry, which may have
+            // happened already.
             ForwardOutcome::CarriedOut => return,
             ForwardOutcome::Refused => {}
             ForwardOutcome::Unknown => pending.may_be_in_a_log(sequence),
@@ -87,14 +87,14 @@ impl<M: Machine> Running<M> {
     }
 }
 
-/// Waits until somebody else leads than `leader`, or nobody.
+/// Waits until `leader` is no longer the known leader.
 async fn moved(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
     // Also returns if openraft has stopped.
     let _ = group.wait_for(|group| group.current_leader != Some(leader)).await;
 }
 
-/// Returns what the answer to a forwarded proposal means, and how long to wait before it is sent
-/// again. Without an answer the leader has changed.
+/// Classifies the response to a forwarded proposal, and returns the backoff before a retry. `None`
+/// means that the leader changed before responding.
 fn forward_outcome(
     answer: Option<&Result<Result<Forwarded, ForwardError>, TransportError>>,
 ) -> (ForwardOutcome, Duration) {

@@ -1,5 +1,5 @@
-//! Entries that openraft has been given and has not applied yet, and what follows when one ends:
-//! proposals that may be lost are sent again, and other servers hear what became of theirs.
+//! Tracks entries that were submitted to openraft and are not yet applied. When one ends, local
+//! proposals that may have been lost are resent, and other servers receive the outcome of theirs.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::types::{Raft, ServerId, WriteAnswer};
 /// deadlines.
 pub(super) const ENTRY_WITHIN: Duration = Duration::from_secs(10);
 
-/// An entry under way.
+/// An entry that was submitted to openraft and is not yet applied.
 pub(super) struct Writing<M: Machine> {
     pub(super) answer: oneshot::Receiver<WriteAnswer<M>>,
     pub(super) appended: Arc<AtomicBool>,
@@ -31,26 +31,26 @@ pub(super) struct Writing<M: Machine> {
     pub(super) turn: CoreTurn,
 }
 
-/// Who waits for a proposal in an entry.
+/// The recipient of the outcome of one proposal in an entry.
 pub(super) enum Waiter {
-    /// Callers of this server; the proposal's number.
+    /// Local callers, identified by the proposal's sequence number.
     Own(u64),
-    /// Another server.
+    /// The server that forwarded the proposal.
     Peer(oneshot::Sender<Result<Forwarded, ForwardError>>),
 }
 
-/// How the oldest entry under way ended.
+/// The outcome of the oldest entry in flight.
 pub(super) enum EntryEnd {
-    /// It was applied, at this index.
+    /// The entry was applied at this index.
     Applied(u64),
-    /// This server does not lead, and the entry never got into its log. Holds the leader's number,
-    /// if one is known.
+    /// This server is not the leader, and the entry was never appended. Holds the leader's id, if
+    /// known.
     Refused(Option<ServerId>),
-    /// It may be in a log.
+    /// The entry may be in a log.
     Unknown,
 }
 
-/// Waits for the oldest entry under way; for ever if there is none.
+/// Waits for the outcome of the oldest entry in flight. Never returns if there is none.
 pub(super) async fn front<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<Writing<M>>) -> EntryEnd {
     let Some(Writing { answer, appended, until, turn, .. }) = entries.front_mut() else {
         return std::future::pending().await;
@@ -64,8 +64,8 @@ pub(super) async fn front<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<Wri
         biased;
         answer = answer => match answer {
             Ok(Ok(written)) => EntryEnd::Applied(written.log_id.index),
-            // Once appended it may still commit under another leader, even after openraft gave it
-            // up here.
+            // Once appended, the entry may still commit under another leader, even after openraft
+            // abandoned it here.
             Ok(Err(ClientWriteError::ForwardToLeader(to))) if !appended.load(Ordering::Acquire) => {
                 EntryEnd::Refused(to.leader_id)
             }
@@ -93,7 +93,7 @@ impl<M: Machine> Running<M> {
     pub(super) fn answer_waiters(&mut self, waiters: Vec<Waiter>, ended: &EntryEnd) {
         for one in waiters {
             match (one, ended) {
-                // They were answered when the entry was applied.
+                // The callers received their replies when the entry was applied.
                 (Waiter::Own(_), EntryEnd::Applied(_)) => {}
                 (Waiter::Own(sequence), EntryEnd::Refused(_)) => {
                     self.parts.pending.is_in_no_log(sequence);
@@ -109,7 +109,7 @@ impl<M: Machine> Running<M> {
                         EntryEnd::Refused(leader) => Err(ForwardError::NotLeader { leader: *leader }),
                         EntryEnd::Unknown => Err(ForwardError::Unknown),
                     };
-                    // Its sender may have given up; it sends the proposal again.
+                    // The sender may have timed out, in which case it resends the proposal.
                     let _ = done.send(answer);
                 }
             }

@@ -1,4 +1,4 @@
-//! Who leads, and what becomes of waiting commands when that changes or this server stops.
+//! Tracks the current leader, and handles queued commands when it changes or this server stops.
 
 use tokio::time::Instant;
 
@@ -7,25 +7,26 @@ use crate::error::ForwardError;
 use crate::machine::Machine;
 use crate::types::{Peer, ServerId};
 
-/// Who leads, as this server sees it.
+/// The current leader, as known to this server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum KnownLeader {
-    /// This server, in this term, and its state holds all that was committed before.
+    /// This server is the leader in the given term, and has applied everything committed before it.
     Leads(u64),
-    /// Another.
+    /// Another server is the leader.
     Follows(ServerId, Peer),
-    /// Nobody.
+    /// No leader is available.
     Nobody,
 }
 
 impl<M: Machine> Running<M> {
-    /// True if no caller waits for a reply, or there is no leader that could give one.
+    /// Returns whether no caller is waiting for a reply, or there is no leader that could provide
+    /// one.
     pub(super) fn is_idle(&self) -> bool {
         let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();
         self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
     }
 
-    /// Drops abandoned commands while there is no leader, to free their room in the queue.
+    /// Drops abandoned commands while there is no leader, to free queue capacity.
     fn tidy(&mut self) {
         self.take_queued();
         self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
@@ -36,12 +37,12 @@ impl<M: Machine> Running<M> {
     fn close_to_others(&mut self) {
         self.parts.arrived.close();
         while let Some(arrived) = self.held.pop_front().or_else(|| self.parts.arrived.try_recv().ok()) {
-            // Its sender may have given up.
+            // The sender may have timed out.
             let _ = arrived.done.send(Err(ForwardError::Unavailable));
         }
     }
 
-    /// Updates who the leader is. After a change, the outcome of this server's entries in flight is
+    /// Updates the known leader. After a change, the outcome of this server's entries in flight is
     /// unknown.
     pub(super) fn look_around(&mut self) {
         let role = self.role_now();

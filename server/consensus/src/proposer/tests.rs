@@ -15,7 +15,7 @@ fn count(server: &Consensus<TestMachine>, text: &str) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn any_server_takes_commands_and_then_reads_what_it_wrote() {
+async fn every_server_accepts_writes_and_reads_them_back() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     group.start(4).await;
     group.server(1).add_learner(4, peer(4)).await.unwrap();
@@ -32,7 +32,7 @@ async fn any_server_takes_commands_and_then_reads_what_it_wrote() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn many_commands_on_all_servers_share_entries() {
+async fn concurrent_commands_on_all_servers_share_entries() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let before = group.server(1).status().last_log_index.unwrap();
     let tasks: Vec<_> = (0..900)
@@ -55,7 +55,7 @@ async fn many_commands_on_all_servers_share_entries() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn commands_that_can_wait_and_come_little_by_little_make_at_most_forty_entries_a_second() {
+async fn delayable_commands_create_at_most_40_entries_per_second() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
     let (before, began) = (leader.status().last_log_index.unwrap(), Instant::now());
@@ -75,7 +75,7 @@ async fn commands_that_can_wait_and_come_little_by_little_make_at_most_forty_ent
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_command_whose_answer_was_lost_is_sent_again_and_carried_out_once() {
+async fn command_with_lost_response_is_applied_once() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     group.mesh.lose_answers_to(2);
     let sent = tokio::spawn({
@@ -94,11 +94,10 @@ async fn a_command_whose_answer_was_lost_is_sent_again_and_carried_out_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_command_is_answered_from_a_snapshot_that_came_instead_of_its_entry() {
+async fn reply_is_recovered_from_installed_snapshot() {
     let group = Group::of(&[1, 2, 3], 10).await;
     group.mesh.lose_answers_to(3);
-    // The leader can be called, its own messages do not arrive: what is forwarded does, what is
-    // appended does not.
+    // Cut only the leader's direction: forwarded proposals arrive, but replicated entries do not.
     group.mesh.cut(1, 3);
     let sent = tokio::spawn({
         let server = group.server(3);
@@ -119,7 +118,7 @@ async fn a_command_is_answered_from_a_snapshot_that_came_instead_of_its_entry() 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn what_was_proposed_while_leaders_are_killed_is_carried_out_once_and_answered_truly() {
+async fn leader_failover_applies_each_command_exactly_once() {
     let mut group = Group::of(&[1, 2, 3], 50).await;
     let done = Arc::new(AtomicBool::new(false));
     let mut outcomes = BTreeMap::new();
@@ -166,7 +165,7 @@ async fn what_was_proposed_while_leaders_are_killed_is_carried_out_once_and_answ
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn without_a_leader_a_command_that_never_left_is_known_not_to_be_carried_out() {
+async fn command_rejected_without_leader_is_never_applied() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
     let alone = group.server(3);
@@ -181,7 +180,7 @@ async fn without_a_leader_a_command_that_never_left_is_known_not_to_be_carried_o
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_leader_in_a_minority_may_not_act_and_what_it_did_late_is_refused_by_the_log() {
+async fn partitioned_leader_cannot_apply_fenced_command() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let old = group.server(1);
     let mut leadership = old.leadership();
@@ -209,7 +208,7 @@ async fn a_leader_in_a_minority_may_not_act_and_what_it_did_late_is_refused_by_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proposal_of_somebody_else_or_beyond_the_bounds_is_refused() {
+async fn forged_or_oversized_proposal_is_rejected() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let peer = group.server(1).peer();
     let mk = |server, texts: &[&str]| {

@@ -3,7 +3,7 @@ use crate::mesh::{Group, LONG, peer, texts, write};
 
 const SOON: Duration = Duration::from_millis(1);
 
-/// A follower that has just accepted entries.
+/// Returns the pace of a follower that has just accepted entries.
 fn busy(now: Instant) -> Pace {
     let mut pace = Pace::default();
     assert!(!pace.entries_accepted(9, 9, 9, now), "a single entry is followed by its commit index at once");
@@ -11,7 +11,7 @@ fn busy(now: Instant) -> Pace {
 }
 
 #[test]
-fn only_a_follower_whose_response_came_after_the_commit_pauses() {
+fn only_follower_not_needed_for_commit_is_paused() {
     let now = Instant::now();
     assert!(busy(now).entries_accepted(10, 10, 11, now + SOON));
     assert!(!busy(now).entries_accepted(10, 9, 10, now + SOON), "the commit waits for this response");
@@ -20,7 +20,7 @@ fn only_a_follower_whose_response_came_after_the_commit_pauses() {
 }
 
 #[test]
-fn a_commit_index_is_held_back_only_shortly_and_only_if_another_follows() {
+fn commit_index_is_delayed_only_if_another_follows() {
     let (mut pace, now) = (Pace::default(), Instant::now());
     assert!(!pace.holds_commit_back(10, Some(9), now));
     pace.commit_told(now);
@@ -30,7 +30,7 @@ fn a_commit_index_is_held_back_only_shortly_and_only_if_another_follows() {
 }
 
 #[test]
-fn a_follower_waits_until_it_is_told_the_highest_index_that_it_asked_for() {
+fn follower_waits_for_its_highest_requested_index() {
     let expecting = Expecting::default();
     assert!(!expecting.waits(2, None));
     expecting.note(2, 10);
@@ -40,7 +40,7 @@ fn a_follower_waits_until_it_is_told_the_highest_index_that_it_asked_for() {
 }
 
 #[tokio::test]
-async fn a_server_that_no_commit_needs_writes_many_entries_at_once_and_still_reads_them_all() {
+async fn learner_receives_entries_in_batches_and_catches_up() {
     const COMMANDS: u64 = 300;
     let mut group = Group::of(&[1], 1_000_000).await;
     let (leader, learner) = (group.leader().await, group.start(2).await);
@@ -50,7 +50,7 @@ async fn a_server_that_no_commit_needs_writes_many_entries_at_once_and_still_rea
         write(&leader, &number.to_string()).await.unwrap();
     }
     let (syncs, pauses) = (learner.status().log_syncs - before, began.elapsed().div_duration_f64(INTERVAL));
-    // Two messages for each pause: after one that was long the learner counts as catching up.
+    // Allow 2 messages per pause: after a long pause the learner counts as catching up.
     assert!(
         syncs as f64 <= 2.0 * pauses + (10 + COMMANDS / BEHIND_MAX) as f64,
         "{syncs} fsyncs in {pauses:.1} intervals"

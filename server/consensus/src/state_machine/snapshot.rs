@@ -1,4 +1,4 @@
-//! Makes a snapshot of the state and saves it, and makes the state of a snapshot.
+//! Builds and saves Raft snapshots, and restores the state from them.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<C
     Ok(Current { machine, last_applied, membership, left, sessions, hashes })
 }
 
-/// Renders and saves one snapshot beside the running machine.
+/// Encodes and saves one snapshot while the state machine keeps applying entries.
 pub struct SnapshotBuilder<M: Machine> {
     pub(super) current: Arc<Current<M>>,
     pub(super) snapshots: Snapshots,

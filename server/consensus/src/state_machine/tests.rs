@@ -18,14 +18,14 @@ fn mk_entry(index: u64, texts: &[&str]) -> Entry<TestMachine> {
     Entry::<TestMachine> { log_id: mk_id(index), payload: EntryPayload::Normal(batch) }
 }
 
-/// An entry that makes these servers, and no others, members.
+/// Builds a membership entry with exactly these servers.
 fn mk_members(index: u64, members: &[ServerId]) -> Entry<TestMachine> {
     let peers: BTreeMap<_, _> = members.iter().map(|id| (*id, Peer::default())).collect();
     let membership = Membership::new(vec![members.iter().copied().collect()], peers);
     Entry::<TestMachine> { log_id: mk_id(index), payload: EntryPayload::Membership(membership) }
 }
 
-/// An entry of one proposal of server 2, sent by its fourth start.
+/// Builds an entry with one proposal from generation 4 of server 2.
 fn mk_sent(index: u64, sequence: u64, fence: Option<u64>, texts: &[&str]) -> Entry<TestMachine> {
     let id = ProposalId { server: 2, generation: 4, sequence, first_pending: 1 };
     let batch = codec::batch(Stamp { now_ms: 100 }, &[(fence, mk_proposal(id, texts))]);
@@ -48,14 +48,14 @@ fn texts(machine: &StateMachine<TestMachine>) -> Vec<String> {
 #[cfg(debug_assertions)]
 #[test]
 #[should_panic(expected = "a nested read of the state can deadlock")]
-fn a_nested_read_panics_in_debug_builds() {
+fn nested_read_panics_in_debug_builds() {
     let home = tempfile::tempdir().unwrap();
     let shared = mk_machine(&home).shared();
     shared.read_machine(|_| shared.known_generation(1));
 }
 
 #[tokio::test]
-async fn an_entry_of_the_first_format_is_carried_out_whole() {
+async fn batch_without_session_is_applied_in_full() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply([mk_entry(1, &["a", "b"]), mk_entry(2, &["c"])]).await.unwrap();
@@ -65,7 +65,7 @@ async fn an_entry_of_the_first_format_is_carried_out_whole() {
 }
 
 #[tokio::test]
-async fn a_proposal_that_came_twice_is_carried_out_once_also_after_a_snapshot() {
+async fn duplicate_proposal_is_applied_once_across_snapshots() {
     let (home, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut machine = mk_machine(&home);
     machine.apply([mk_members(1, &[1, 2]), mk_sent(2, 1, None, &["a"]), mk_sent(3, 1, None, &["a"])]).await.unwrap();
@@ -81,7 +81,7 @@ async fn a_proposal_that_came_twice_is_carried_out_once_also_after_a_snapshot() 
 }
 
 #[tokio::test]
-async fn who_is_no_member_gets_nothing_carried_out_and_a_late_leader_neither() {
+async fn non_member_and_fenced_proposals_are_not_applied() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply([mk_members(1, &[1]), mk_sent(2, 1, None, &["stranger"])]).await.unwrap();
@@ -93,7 +93,7 @@ async fn who_is_no_member_gets_nothing_carried_out_and_a_late_leader_neither() {
 }
 
 #[tokio::test]
-async fn equal_history_makes_equal_snapshots() {
+async fn same_history_produces_identical_snapshots() {
     let mut snapshots = Vec::new();
     for cut in 1..4 {
         let home = tempfile::tempdir().unwrap();
@@ -109,7 +109,7 @@ async fn equal_history_makes_equal_snapshots() {
 }
 
 #[tokio::test]
-async fn a_restart_goes_on_from_the_snapshot() {
+async fn restart_resumes_from_snapshot() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply([mk_entry(1, &["a"]), mk_entry(2, &["b"])]).await.unwrap();
@@ -122,7 +122,7 @@ async fn a_restart_goes_on_from_the_snapshot() {
 }
 
 #[tokio::test]
-async fn a_snapshot_is_of_the_moment_its_builder_was_taken() {
+async fn snapshot_reflects_state_when_builder_was_created() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply([mk_entry(1, &["a"])]).await.unwrap();
@@ -133,7 +133,7 @@ async fn a_snapshot_is_of_the_moment_its_builder_was_taken() {
 }
 
 #[tokio::test]
-async fn an_installed_snapshot_replaces_everything_and_watchers_are_told() {
+async fn installed_snapshot_replaces_state_and_resyncs_watchers() {
     let (leader_home, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut leader = mk_machine(&leader_home);
     leader.apply([mk_entry(1, &["a"]), mk_entry(9, &["b"])]).await.unwrap();
@@ -149,7 +149,7 @@ async fn an_installed_snapshot_replaces_everything_and_watchers_are_told() {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_cannot_be_read_changes_nothing() {
+async fn unreadable_snapshot_changes_nothing() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     machine.apply([mk_entry(1, &["a"])]).await.unwrap();
@@ -161,7 +161,7 @@ async fn a_snapshot_that_cannot_be_read_changes_nothing() {
 }
 
 #[tokio::test]
-async fn watchers_hear_of_an_entry_that_concerns_them_once_it_can_be_read() {
+async fn watcher_receives_only_matching_entries() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     let mut watcher = machine.shared.watch(|change| change == "b");
@@ -172,7 +172,7 @@ async fn watchers_hear_of_an_entry_that_concerns_them_once_it_can_be_read() {
 }
 
 #[tokio::test]
-async fn a_slow_watcher_is_told_to_look_anew() {
+async fn slow_watcher_receives_resync() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
     let mut watcher = machine.shared.watch(|_| true);

@@ -5,7 +5,7 @@ use crate::mesh::{Group, LONG, texts, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn the_survivor_of_a_majority_goes_on_alone_with_all_that_it_has_and_the_others_are_strangers() {
+async fn forced_single_member_keeps_data_and_ignores_former_peers() {
     let mut group = Group::of(&[1, 2, 3], 10).await;
     for number in 0..25 {
         write(&group.server(1), &number.to_string()).await.unwrap();
@@ -26,7 +26,7 @@ async fn the_survivor_of_a_majority_goes_on_alone_with_all_that_it_has_and_the_o
     assert_eq!((status.role, status.voters().collect::<Vec<_>>(), status.joint), (Role::Leader, vec![3], false));
     assert_eq!((texts(&survivor).len(), texts(&survivor).last().cloned()), (26, Some("alone".to_owned())));
     write(&survivor, "after").await.unwrap();
-    // The others come back, and are a majority of what was.
+    // Restart the other servers, which form a quorum of the old membership.
     for id in 1..=2 {
         group.start(id).await;
     }
@@ -39,7 +39,7 @@ async fn the_survivor_of_a_majority_goes_on_alone_with_all_that_it_has_and_the_o
     group.stop().await;
 }
 
-/// One that was killed lets go of its directory when its disk is idle.
+/// Opens a killed server's directory, retrying until its disk is idle and the lock is released.
 async fn until_free(options: &impl Fn() -> Options) -> Stopped<TestMachine> {
     loop {
         match Stopped::open(options()).await {
@@ -51,7 +51,7 @@ async fn until_free(options: &impl Fn() -> Options) -> Stopped<TestMachine> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_server_has_and_never_heard_was_committed_counts_too() {
+async fn recovery_applies_entries_not_known_to_be_committed() {
     let mut group = Group::of(&[1, 2, 3], 1_000_000).await;
     let options = group.options_of(1);
     let cut_off = group.server(1);
@@ -74,7 +74,7 @@ async fn what_a_server_has_and_never_heard_was_committed_counts_too() {
 }
 
 #[tokio::test]
-async fn a_directory_without_a_log_is_left_as_it_is() {
+async fn directory_without_log_is_rejected_and_untouched() {
     let home = tempfile::tempdir().unwrap();
     let options = Options::new(home.path().join("data"), 1);
     let refused = Stopped::<TestMachine>::open(options).await.map(|_| ()).unwrap_err();

@@ -17,13 +17,13 @@ fn pki() -> Files {
 }
 
 #[test]
-fn the_secret_that_kubeadm_uploaded_opens_to_its_files() {
+fn secret_uploaded_by_kubeadm_is_decrypted() {
     let secret = vectors::json("cluster-rsa/secret-kubeadm-certs.json");
     assert_eq!(open(EtcdTopology::Stacked, &secret, &key()).unwrap(), pki());
 }
 
 #[test]
-fn our_secret_has_kubeadms_names_sizes_and_owner_and_opens_again() {
+fn generated_secret_matches_kubeadm_layout_and_round_trips() {
     let theirs = vectors::json("cluster-rsa/secret-kubeadm-certs.json");
     let owner = &theirs["metadata"]["ownerReferences"][0];
     let owner =
@@ -42,7 +42,7 @@ fn our_secret_has_kubeadms_names_sizes_and_owner_and_opens_again() {
 }
 
 #[test]
-fn a_file_that_is_not_stored_is_an_empty_entry_and_not_a_missing_one() {
+fn omitted_file_becomes_empty_entry() {
     let mut files = pki();
     files.remove("ca.key");
     files.insert("front-proxy-ca.key".into(), Zeroizing::new(vec![]));
@@ -54,7 +54,7 @@ fn a_file_that_is_not_stored_is_an_empty_entry_and_not_a_missing_one() {
 }
 
 #[test]
-fn external_etcd_has_names_of_its_own() {
+fn external_etcd_uses_its_own_entry_names() {
     let name = "external-etcd.key";
     let files = Files::from([(name.to_owned(), Zeroizing::new(b"k".to_vec()))]);
     let secret = generate_manifest(EtcdTopology::External, &files, &key(), None).unwrap();
@@ -65,7 +65,7 @@ fn external_etcd_has_names_of_its_own() {
 }
 
 #[test]
-fn another_key_a_missing_entry_and_garbage_are_told_apart() {
+fn wrong_key_missing_entry_and_garbage_give_distinct_errors() {
     let open = |secret: &Value, key: &CertificateKey| open(EtcdTopology::Stacked, secret, key).unwrap_err();
     let mut secret = vectors::json("cluster-rsa/secret-kubeadm-certs.json");
     let other = CertificateKey::generate().unwrap();
@@ -79,7 +79,7 @@ fn another_key_a_missing_entry_and_garbage_are_told_apart() {
 }
 
 #[test]
-fn two_uploads_never_share_a_nonce() {
+fn uploads_never_reuse_nonces() {
     let upload = || generate_manifest(EtcdTopology::Stacked, &pki(), &key(), None).unwrap();
     let mut nonces = std::collections::BTreeSet::new();
     for secret in [upload(), upload()] {
@@ -92,7 +92,7 @@ fn two_uploads_never_share_a_nonce() {
 
 proptest! {
     #[test]
-    fn every_file_survives_and_every_flipped_bit_is_noticed(plain in proptest::collection::vec(any::<u8>(), 1..200), bit: usize) {
+    fn encryption_round_trips_and_detects_bit_flips(plain in proptest::collection::vec(any::<u8>(), 1..200), bit: usize) {
         let key = key();
         let mut sealed = generate_encrypted(&plain, &key).unwrap();
         prop_assert_eq!(&*decrypt("n", &sealed, &key).unwrap(), &plain);

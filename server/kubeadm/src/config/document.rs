@@ -1,4 +1,4 @@
-//! From trees to YAML text.
+//! Builds configuration documents and serializes them as YAML.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use super::schema::Field;
 use super::{ConfigError, Rendered, merge};
 use crate::version::ConfigApi;
 
-/// What people see in place of a secret.
+/// The placeholder for secrets in the redacted copy of a file.
 const MASK: &str = "[redacted]";
 
-/// One document of a file, being put together.
+/// A YAML document under construction.
 pub(super) struct Document {
     pub(super) tree: Map<String, Value>,
     section: &'static str,
@@ -20,7 +20,8 @@ pub(super) struct Document {
 }
 
 impl Document {
-    /// A document of kubeadm's. `section` is its name in the cluster file.
+    /// Creates a document with `apiVersion` and `kind` set. `section` is the document's name in the
+    /// cluster file.
     pub(super) fn new(section: &'static str, api_version: &str, kind: &str, fields: &'static [Field]) -> Self {
         let mut tree = Map::new();
         tree.insert("apiVersion".to_owned(), api_version.into());
@@ -33,7 +34,7 @@ impl Document {
         set(&mut self.tree, name, value);
     }
 
-    /// Merges the cluster file's fields in, and converts the result to the target's API.
+    /// Merges in the cluster file's fields and converts the result to the target API version.
     pub(super) fn finish(mut self, extra: &Value, api: ConfigApi) -> Result<Map<String, Value>, ConfigError> {
         merge::merge(&mut self.tree, extra, self.fields);
         merge::take_down(&mut self.tree, self.fields, api, self.section)?;
@@ -60,8 +61,7 @@ pub(super) fn settle_phases(tree: &mut Map<String, Value>, api: ConfigApi) -> Ve
     names
 }
 
-/// Writes the documents as one file. Every occurrence of one of `secrets` is masked in the copy for
-/// people.
+/// Serializes the documents as one file, along with a copy in which all `secrets` are redacted.
 pub(super) fn write(
     documents: Vec<Map<String, Value>>,
     skip_phases: Vec<String>,
@@ -83,7 +83,7 @@ fn yaml(tree: &Map<String, Value>) -> Result<String, ConfigError> {
     serde_saphyr::to_string_with_options(tree, options).map_err(|error| ConfigError::Yaml(error.to_string()))
 }
 
-/// Go's form of a duration, as kubeadm prints it: `1h30m0s`. Fractions of a second are cut off.
+/// Formats a duration as Go and kubeadm do, such as `1h30m0s`. Fractional seconds are truncated.
 pub(super) fn go_duration(duration: Duration) -> String {
     let seconds = duration.as_secs();
     let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
@@ -99,14 +99,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_have_gos_form() {
+    fn durations_use_go_format() {
         for (seconds, text) in [(0, "0s"), (59, "59s"), (240, "4m0s"), (5400, "1h30m0s"), (86_400, "24h0m0s")] {
             assert_eq!(go_duration(Duration::from_secs(seconds)), text);
         }
     }
 
     #[test]
-    fn text_that_looks_like_something_else_is_quoted() {
+    fn ambiguous_yaml_strings_are_quoted() {
         for text in [
             "123456.0123456789012345",
             "1e5",
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn v1beta2_files_have_no_skip_phases_and_the_caller_learns_of_them() {
+    fn v1beta2_skip_phases_are_returned_but_not_rendered() {
         let tree = json!({ "skipPhases": ["preflight"] });
         for (api, kept) in [(ConfigApi::V1Beta2, false), (ConfigApi::V1Beta3, true)] {
             let mut tree = tree.as_object().unwrap().clone();

@@ -1,4 +1,4 @@
-//! A cluster file's own kubeadm fields, and whether they fit.
+//! Reads and validates the kubeadm fields of a cluster file.
 
 mod feature_gates;
 
@@ -11,24 +11,26 @@ use crate::certs_secret::EtcdTopology;
 use crate::endpoint::DEFAULT_PORT;
 use crate::version::{ConfigApi, KubernetesVersion};
 
-/// The kubelet's flag for the addresses that its Node registers with.
+/// The kubelet flag that sets the addresses its Node registers with.
 pub(super) const NODE_IP: &str = "node-ip";
 
-/// Port of the API servers themselves, which is not the endpoint's where a load balancer runs
-/// beside them.
+/// Returns the port that the API servers bind to. It differs from the endpoint's port if a load
+/// balancer runs on the same nodes.
 #[must_use]
 pub fn api_port(fields: &KubeadmFields) -> u16 {
     let port = fields.init["localAPIEndpoint"]["bindPort"].as_u64();
     port.and_then(|port| port.try_into().ok()).unwrap_or(DEFAULT_PORT)
 }
 
-/// How long the authorities of a new cluster live; `None` for kubeadm's ten years.
+/// Returns the configured CA lifetime for a new cluster, or `None` for kubeadm's default of 10
+/// years.
 #[must_use]
 pub fn authority_lifetime(fields: &KubeadmFields) -> Option<Duration> {
     fields.cluster["caCertificateValidityPeriod"].as_str().and_then(go_duration)
 }
 
-/// How long the certificates live that kubeadm signs; `None` for its one year.
+/// Returns the configured lifetime of certificates that kubeadm signs, or `None` for its default of
+/// 1 year.
 #[must_use]
 pub fn certificate_lifetime(fields: &KubeadmFields) -> Option<Duration> {
     fields.cluster["certificateValidityPeriod"].as_str().and_then(go_duration)
@@ -51,8 +53,8 @@ pub fn parse_signing_duration(text: &str) -> Option<Duration> {
     go_duration(text).filter(|duration| !duration.is_zero())
 }
 
-/// The files by which control planes speak to an etcd outside of the cluster; `None` where there is
-/// none, or it needs none.
+/// Returns the comma-separated paths of the TLS files that control-plane nodes use to connect to
+/// external etcd, or `None` if none are configured.
 #[must_use]
 pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
     let external = &fields.cluster["etcd"]["external"];
@@ -61,14 +63,14 @@ pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
     (!files.is_empty()).then(|| files.join(", "))
 }
 
-/// Whether kubeadm of that version knows this kubeadm feature gate. True for versions that Muster
-/// has no data on.
+/// Checks whether the given kubeadm version has the kubeadm feature gate `name`. Returns `true` for
+/// versions that Muster has no data on.
 #[must_use]
 pub fn has_feature_gate(version: &KubernetesVersion, name: &str) -> bool {
     feature_gates::why_not_kubeadms(name, version.minor()).is_none()
 }
 
-/// Whether kubelets wait for a cloud controller manager to initialise their Nodes
+/// Checks whether kubelets wait for a cloud controller manager to initialise their Nodes
 /// (`cloud-provider: external`).
 #[must_use]
 pub fn has_cloud_provider(fields: &KubeadmFields) -> bool {
@@ -79,40 +81,40 @@ pub fn has_cloud_provider(fields: &KubeadmFields) -> bool {
         .any(|arg| arg.name == "cloud-provider" && arg.value == "external")
 }
 
-/// The value of a flag among `extraArgs` or `kubeletExtraArgs`, the last if it is given several
-/// times.
+/// Returns the value of a flag in `extraArgs` or `kubeletExtraArgs`. If the flag is repeated, the
+/// last value wins.
 #[must_use]
 pub fn flag(args: &Value, name: &str) -> Option<String> {
     read_args(args)?.into_iter().rfind(|arg| arg.name == name).map(|arg| arg.value)
 }
 
-/// Where a cluster's etcd runs according to these fields.
+/// Returns the etcd topology that these fields configure.
 #[must_use]
 pub fn etcd_topology(fields: &KubeadmFields) -> EtcdTopology {
     if fields.has_external_etcd() { EtcdTopology::External } else { EtcdTopology::Stacked }
 }
 
-/// A field that cannot be taken over.
+/// A validation error for one kubeadm field of a cluster file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExtraProblem {
-    /// Its path from `kubeadm:` on, such as `init.nodeRegistration.name`.
+    /// The field's path below `kubeadm:`, such as `init.nodeRegistration.name`.
     pub path: String,
-    /// What is wrong with it, without a full stop.
+    /// The error message, without a trailing period.
     pub reason: String,
 }
 
-/// All that is wrong with a cluster file's own fields.
+/// All validation errors in the kubeadm fields of a cluster file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.iter().map(|one| format!("kubeadm.{}: {}", one.path, one.reason)).collect::<Vec<_>>().join("; "))]
 pub struct ExtraProblems(pub Vec<ExtraProblem>);
 
-/// Checks a cluster file's own fields for a Kubernetes version: unknown fields, fields of another
-/// API, wrong shapes, and fields that Muster owns. All problems are reported at once.
+/// Validates the kubeadm fields of a cluster file for a Kubernetes version. Reports all unknown
+/// fields, fields of other API versions, wrong types and Muster-managed fields at once.
 pub fn validate_extra(version: &KubernetesVersion, extra: &KubeadmFields) -> Result<(), ExtraProblems> {
     check(version.config_api(), version, extra)
 }
 
-/// As `validate_extra`, for a given API.
+/// Validates the fields like `validate_extra`, for a given API version.
 pub(super) fn check(api: ConfigApi, version: &KubernetesVersion, extra: &KubeadmFields) -> Result<(), ExtraProblems> {
     let mut check = Check { api, version, problems: Vec::new() };
     for (section, tree, fields) in [
@@ -165,7 +167,7 @@ impl Check<'_> {
         }
     }
 
-    /// Why the target does not have a field that another version has.
+    /// Returns an error message if the field exists only in other versions than the target.
     fn availability(&self, field: &Field) -> Option<String> {
         let target = format!("{} (Kubernetes {})", self.api.api_version(), self.version);
         if matches!(field.shape, Shape::Owned(_)) {
@@ -235,7 +237,8 @@ impl Check<'_> {
         }
     }
 
-    /// Fields that exclude or need each other (`ValidateEtcd`).
+    /// Checks etcd fields that are mutually exclusive or depend on each other (kubeadm's
+    /// `ValidateEtcd`).
     fn etcd(&mut self, etcd: &Value) {
         let external = &etcd["external"];
         if !external.is_null() && !etcd["local"].is_null() {
@@ -295,7 +298,7 @@ impl Check<'_> {
     }
 }
 
-/// An argument of a program.
+/// A command-line flag of a component.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Arg {
     pub(crate) name: String,
@@ -303,16 +306,16 @@ pub(crate) struct Arg {
 }
 
 impl Arg {
-    /// Whether this is `--node-ip` with an unspecified address, which only selects the address
-    /// family. Any other address belongs to a single node.
+    /// Checks whether this is `--node-ip` with an unspecified address, which only selects the
+    /// address family. Any other address belongs to a single node.
     fn is_for_all_nodes(&self) -> bool {
         self.name == NODE_IP && self.value.parse().is_ok_and(|address: IpAddr| address.is_unspecified())
     }
 }
 
-/// Reads arguments as a list (newest API) or a map (earlier APIs); `None` for anything else.
-/// Integers and booleans are converted to text. Floats are refused, because their original text is
-/// not known.
+/// Parses arguments given as a list (newest API) or a map (earlier APIs), and returns `None` for
+/// anything else. Integers and booleans are converted to strings. Floats are rejected, because
+/// their original text is lost.
 pub(crate) fn read_args(value: &Value) -> Option<Vec<Arg>> {
     let text = |value: &Value| match value {
         Value::String(text) => Some(text.clone()),
@@ -344,9 +347,9 @@ fn unknown(fields: &[Field], name: &str) -> String {
     }
 }
 
-/// Parses a duration like Go's `time.ParseDuration`, but refuses negative ones.
+/// Parses a duration like Go's `time.ParseDuration`, but rejects negative values.
 pub(crate) fn go_duration(text: &str) -> Option<Duration> {
-    // Seconds; of two units with the same beginning the longer comes first.
+    // Factors are in seconds. If two units share a prefix, the longer one must come first.
     const UNITS: [(&str, f64); 7] =
         [("ns", 1e-9), ("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("h", 3600.0), ("m", 60.0), ("s", 1.0)];
     if text == "0" {

@@ -1,5 +1,5 @@
-//! The file of `kubeadm init`: `InitConfiguration`, `ClusterConfiguration` and, if asked for,
-//! `KubeletConfiguration` and `KubeProxyConfiguration`.
+//! Renders the configuration file for `kubeadm init`: `InitConfiguration`, `ClusterConfiguration`
+//! and, if configured, `KubeletConfiguration` and `KubeProxyConfiguration`.
 
 use serde_json::{Map, Value, json};
 
@@ -13,13 +13,13 @@ use super::{ConfigError, Rendered, schema};
 use crate::group::BootstrapGroup;
 use crate::version::ConfigApi;
 
-/// Renders the configuration of a cluster's first control plane.
+/// Renders the `kubeadm init` configuration for a cluster's first control-plane node.
 pub fn render_init(inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// As `render_init`, for a given API. kubeadm also reads earlier APIs, so one kubeadm binary can
-/// check two of them.
+/// Renders like `render_init`, for a given API version. kubeadm also reads earlier API versions, so
+/// one kubeadm binary can validate two of them.
 pub(super) fn render_for(api: ConfigApi, inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     check(api, &inputs.version, &inputs.extra)?;
     require_absolute("certificatesDir", &inputs.certificates_dir)?;

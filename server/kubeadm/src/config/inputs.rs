@@ -1,4 +1,4 @@
-//! What the configuration files are made from.
+//! Input types for rendering kubeadm configuration files.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,151 +13,155 @@ use crate::token_secret::Usages;
 use crate::version::KubernetesVersion;
 use muster_cluster::{KeyAlgorithm, KubeadmFields};
 
-/// Where kubeadm keeps certificates unless told otherwise.
+/// kubeadm's default certificates directory.
 pub const DEFAULT_CERTIFICATES_DIR: &str = "/etc/kubernetes/pki";
 
-/// Most bootstrap tokens in one init configuration: kubeadm's throttled client takes about 0.4 s
-/// for each.
+/// The maximum number of bootstrap tokens in one init configuration. kubeadm's rate-limited client
+/// takes about 0.4 s per token.
 pub const MAX_INIT_TOKENS: usize = 8;
 
-/// For `kubeadm init` on a cluster's first control plane.
+/// Inputs for `kubeadm init` on a cluster's first control-plane node.
 #[derive(Debug, Clone)]
 pub struct InitInputs {
-    /// The cluster's version; it decides the configuration API.
+    /// The cluster's Kubernetes version, which determines the configuration API version.
     pub version: KubernetesVersion,
     /// The cluster's name.
     pub cluster_name: String,
-    /// The address that all nodes use, and that later control planes need.
+    /// The control-plane endpoint that all nodes use. It is required for adding control-plane nodes
+    /// later.
     pub endpoint: Endpoint,
     /// The cluster's networks.
     pub networking: Networking,
-    /// The kind of keys; rendered where the API knows the field (`v1beta4`), otherwise kubeadm
-    /// makes RSA leafs.
+    /// The key algorithm. Only `v1beta4` has this field; with earlier APIs, kubeadm generates RSA
+    /// leaf keys.
     pub key_algorithm: KeyAlgorithm,
-    /// An absolute path.
+    /// The absolute path of the certificates directory.
     pub certificates_dir: String,
-    /// The machine.
+    /// The node's registration settings.
     pub node: NodeInputs,
-    /// Where its API server listens.
+    /// The address and port of this node's API server.
     pub local_api: LocalApi,
-    /// At most `MAX_INIT_TOKENS`. If there is none, kubeadm generates one in its default group,
-    /// valid for 24 h.
+    /// The bootstrap tokens to create, at most `MAX_INIT_TOKENS`. If the list is empty, kubeadm
+    /// generates one in its default group, valid for 24 h.
     pub tokens: Vec<InitToken>,
-    /// Set when `--upload-certs` is to use this key.
+    /// The key for `--upload-certs` to use, if any.
     pub certificate_key: Option<CertificateKey>,
     /// Phases that Muster skips.
     pub skip_phases: Vec<String>,
-    /// Time limits.
+    /// kubeadm's timeouts.
     pub timeouts: Timeouts,
-    /// The cluster file's own fields.
+    /// The kubeadm fields of the cluster file.
     pub extra: KubeadmFields,
 }
 
-/// For `kubeadm join`.
+/// Inputs for `kubeadm join`.
 #[derive(Debug, Clone)]
 pub struct JoinInputs {
-    /// The cluster's version; it decides the configuration API.
+    /// The cluster's Kubernetes version, which determines the configuration API version.
     pub version: KubernetesVersion,
-    /// The machine.
+    /// The node's registration settings.
     pub node: NodeInputs,
-    /// How it finds the cluster.
+    /// The cluster discovery method.
     pub discovery: Discovery,
-    /// The token it authenticates with, if that is neither the discovery token nor in the discovery
-    /// file.
+    /// The token for TLS bootstrapping. Not needed if the discovery token or discovery file
+    /// provides the credentials.
     pub tls_bootstrap_token: Option<BootstrapToken>,
-    /// `Some` for a control plane.
+    /// The control-plane settings, or `None` for a worker.
     pub control_plane: Option<JoinControlPlane>,
-    /// The cluster's certificates folder, an absolute path; the CA goes to `ca.crt` in it.
+    /// The absolute path of the certificates directory. The CA certificate is written to `ca.crt`
+    /// in it.
     pub certificates_dir: String,
     /// Phases that Muster skips.
     pub skip_phases: Vec<String>,
-    /// Time limits.
+    /// kubeadm's timeouts.
     pub timeouts: Timeouts,
-    /// The cluster file's own fields.
+    /// The kubeadm fields of the cluster file.
     pub extra: KubeadmFields,
 }
 
-/// What a control plane says beyond a worker when it joins.
+/// Additional join inputs for a control-plane node.
 #[derive(Debug, Clone)]
 pub struct JoinControlPlane {
-    /// Where its API server listens.
+    /// The address and port of this node's API server.
     pub local_api: LocalApi,
-    /// The key of `kubeadm-certs`; `None` when the files were laid down already.
+    /// The key that decrypts `kubeadm-certs`, or `None` if the shared files are already installed.
     pub certificate_key: Option<CertificateKey>,
 }
 
-/// How a joining machine finds its cluster.
+/// The method by which a joining node discovers its cluster.
 #[derive(Debug, Clone)]
 pub enum Discovery {
-    /// By a kubeconfig: an absolute path on the machine, or an `https://` URL checked against the
-    /// host's own CAs.
+    /// Discovery from a kubeconfig, given as an absolute path on the node or as an `https://` URL
+    /// verified against the host's trusted CAs.
     File {
         /// The path or URL.
         path: String,
     },
-    /// By `cluster-info`, signed with a token.
+    /// Discovery from the `cluster-info` ConfigMap, signed with a bootstrap token.
     Token {
-        /// A token of usage *signing*; it is the TLS bootstrap token too if none is given.
+        /// A token with the `signing` usage. It also serves as the TLS bootstrap token if none is
+        /// given.
         token: BootstrapToken,
-        /// The API server.
+        /// The API server endpoint.
         endpoint: Endpoint,
-        /// The CA's pins; any match is enough.
+        /// The accepted CA public key pins. One match is sufficient.
         pins: Vec<Pin>,
-        /// Skip verification of the CA. Used only when there is no pin.
+        /// Whether to skip CA verification. Used only if there are no pins.
         unsafe_skip: bool,
     },
 }
 
-/// The machine that is initialised or joins.
+/// Registration settings of the node that is being initialised or joined.
 #[derive(Debug, Clone)]
 pub struct NodeInputs {
     /// The Node's name, a DNS-1123 subdomain.
     pub name: String,
-    /// The container runtime's socket; kubeadm looks for one if `None`.
+    /// The container runtime's socket. If `None`, kubeadm detects it.
     pub cri_socket: Option<String>,
-    /// The Node's first taints.
+    /// The Node's initial taints.
     pub taints: Taints,
-    /// Flags of this node's kubelet, such as `provider-id` and `node-labels`, without dashes.
+    /// Kubelet flags for this node, such as `provider-id` and `node-labels`, without leading
+    /// dashes.
     pub kubelet_args: Vec<(String, String)>,
     /// Preflight errors to ignore.
     pub ignore_preflight_errors: Vec<String>,
-    /// When images are pulled; not rendered for `v1beta2`, which has no such field.
+    /// The image pull policy. Omitted for `v1beta2`, which has no such field.
     pub image_pull_policy: Option<ImagePullPolicy>,
 }
 
 /// The taints that a Node registers with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Taints {
-    /// kubeadm decides: the control-plane taint on control planes, none elsewhere.
+    /// kubeadm's default: the control-plane taint on control-plane nodes, and none on workers.
     Default,
-    /// Exactly these; an empty list means none, also on control planes.
+    /// An explicit list. An empty list means no taints, even on control-plane nodes.
     Exactly(Vec<Taint>),
 }
 
-/// A taint.
+/// A Kubernetes node taint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Taint {
-    /// Its key.
+    /// The taint key.
     pub key: String,
-    /// Its value, if any.
+    /// The taint value, if any.
     pub value: Option<String>,
-    /// `NoSchedule`, `PreferNoSchedule` or `NoExecute`.
+    /// The taint effect: `NoSchedule`, `PreferNoSchedule` or `NoExecute`.
     pub effect: String,
 }
 
-/// When kubeadm pulls images.
+/// kubeadm's image pull policy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ImagePullPolicy {
-    /// Every time.
+    /// Always pull images.
     Always,
-    /// When missing: kubeadm's default.
+    /// Pull only missing images. This is kubeadm's default.
     IfNotPresent,
-    /// Never; they were put there before.
+    /// Never pull images. They must already be present.
     Never,
 }
 
 impl ImagePullPolicy {
-    /// As kubeadm writes it.
+    /// Returns the policy's name in kubeadm configuration.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Always => "Always",
@@ -167,23 +171,24 @@ impl ImagePullPolicy {
     }
 }
 
-/// Where a control plane's own API server listens.
+/// The address and port of a control-plane node's own API server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LocalApi {
-    /// The address it tells others; kubeadm takes that of the default route if `None`.
+    /// The advertised address. If `None`, kubeadm uses the address of the default route's
+    /// interface.
     pub advertise_address: Option<IpAddr>,
-    /// The port it binds.
+    /// The port that the API server binds to.
     pub bind_port: u16,
 }
 
-/// The cluster's networks; kubeadm's defaults apply to what is `None`.
+/// The cluster's network settings. kubeadm's defaults apply to fields that are `None`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Networking {
-    /// One network, or two with a comma between.
+    /// The Pod subnet: one CIDR, or two separated by a comma.
     pub pod_subnet: Option<String>,
-    /// One network, or two with a comma between.
+    /// The Service subnet: one CIDR, or two separated by a comma.
     pub service_subnet: Option<String>,
-    /// The domain of Services.
+    /// The DNS domain of Services.
     pub dns_domain: Option<String>,
 }
 
@@ -192,34 +197,36 @@ pub struct Networking {
 pub struct InitToken {
     /// The token.
     pub token: BootstrapToken,
-    /// How long it lives from then on; `Duration::ZERO` means for ever.
+    /// The token's lifetime from its creation. `Duration::ZERO` means that it never expires.
     pub ttl: Duration,
-    /// What it is good for; *authentication* is needed, since kubeadm adds a group to every token.
+    /// The token's usages. `authentication` is required, because kubeadm adds a group to every
+    /// token.
     pub usages: Usages,
-    /// The groups it authenticates as. At least one is needed, or kubeadm adds its default group.
+    /// The groups that the token authenticates as. At least one is required, because kubeadm
+    /// otherwise adds its default group.
     pub groups: Vec<BootstrapGroup>,
-    /// For people.
+    /// A human-readable description.
     pub description: Option<String>,
 }
 
-/// kubeadm's time limits; its own defaults apply to what is `None`. Before `v1beta4` only
-/// `discovery` (join) and `control_plane_component_health_check` (init) can be said; the others are
-/// then left out.
+/// kubeadm's timeouts. Its defaults apply to fields that are `None`. APIs before `v1beta4` support
+/// only `discovery` (join) and `control_plane_component_health_check` (init), so the others are
+/// omitted there.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Timeouts {
-    /// For a control-plane component to become healthy (4 min).
+    /// Timeout for a control-plane component to become healthy (default: 4 min).
     pub control_plane_component_health_check: Option<Duration>,
-    /// For the kubelet to become healthy (4 min).
+    /// Timeout for the kubelet to become healthy (default: 4 min).
     pub kubelet_health_check: Option<Duration>,
-    /// For one API call with its retries (1 min).
+    /// Timeout for one Kubernetes API call, including retries (default: 1 min).
     pub kubernetes_api_call: Option<Duration>,
-    /// For one etcd call with its retries (2 min). This includes waiting until etcd accepts another
-    /// learner.
+    /// Timeout for one etcd call, including retries (default: 2 min). This includes waiting until
+    /// etcd accepts another learner.
     pub etcd_api_call: Option<Duration>,
-    /// For the kubelet's certificate, its approval included (5 min).
+    /// Timeout for the kubelet to obtain its certificate, including approval (default: 5 min).
     pub tls_bootstrap: Option<Duration>,
-    /// For the cluster to be found (5 min).
+    /// Timeout for cluster discovery (default: 5 min).
     pub discovery: Option<Duration>,
-    /// For static Pods to be replaced (5 min).
+    /// Timeout for replacing static Pods during an upgrade (default: 5 min).
     pub upgrade_manifests: Option<Duration>,
 }

@@ -1,4 +1,5 @@
-//! The file of `kubeadm join`: `JoinConfiguration`. And what it shares with `init`.
+//! Renders the `JoinConfiguration` for `kubeadm join`, and the sections that it shares with
+//! `kubeadm init`.
 
 use muster_secrets::seal::SecretText;
 use serde_json::{Map, Value, json};
@@ -11,13 +12,13 @@ use super::merge::write_args;
 use super::{ConfigError, Rendered, schema};
 use crate::version::ConfigApi;
 
-/// Renders the configuration of a machine that joins.
+/// Renders the `kubeadm join` configuration for a node.
 pub fn render_join(inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// Renders a POSIX shell command that pipes the same configuration into stock kubeadm, because some
-/// settings have no flag. The whole line is secret.
+/// Renders a POSIX shell command that pipes the join configuration into stock kubeadm, because some
+/// settings have no flag. The whole command is secret.
 pub fn render_join_line(inputs: &JoinInputs) -> Result<SecretText, ConfigError> {
     let api = inputs.version.config_api();
     let (tree, skip_phases) = tree(api, inputs)?;
@@ -28,13 +29,13 @@ pub fn render_join_line(inputs: &JoinInputs) -> Result<SecretText, ConfigError> 
     Ok(SecretText::from(format!("printf %s '{}' | kubeadm join --config /dev/stdin{skip}", *quoted)))
 }
 
-/// As `render_join`, for a given API.
+/// Renders like `render_join`, for a given API version.
 pub(super) fn render_for(api: ConfigApi, inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     let (tree, skip_phases) = tree(api, inputs)?;
     write(vec![tree], skip_phases, &secrets(inputs))
 }
 
-/// The document, and the phases to skip.
+/// Builds the `JoinConfiguration` document and returns it with the phases to skip.
 fn tree(api: ConfigApi, inputs: &JoinInputs) -> Result<(Map<String, Value>, Vec<String>), ConfigError> {
     check(api, &inputs.version, &inputs.extra)?;
     require_absolute("certificatesDir", &inputs.certificates_dir)?;
@@ -102,7 +103,7 @@ fn secrets(inputs: &JoinInputs) -> Vec<SecretText> {
     tokens.map(|token| token.expose()).chain(key.map(|key| key.expose())).collect()
 }
 
-/// `nodeRegistration` of either file.
+/// Builds the `nodeRegistration` section of an init or join configuration.
 pub(super) fn node_registration(api: ConfigApi, node: &NodeInputs) -> Result<Value, ConfigError> {
     if muster_cluster::names::check_subdomain(&node.name).is_err() {
         return Err(ConfigError::NodeName(node.name.clone()));
@@ -135,7 +136,7 @@ fn taint(taint: &Taint) -> Value {
     tree.into()
 }
 
-/// An `APIEndpoint` of either file.
+/// Builds the `APIEndpoint` object of an init or join configuration.
 pub(super) fn local_api(local_api: &LocalApi) -> Value {
     let mut tree = Map::new();
     set(&mut tree, "advertiseAddress", local_api.advertise_address.map(|address| address.to_string().into()));
@@ -143,7 +144,7 @@ pub(super) fn local_api(local_api: &LocalApi) -> Value {
     tree.into()
 }
 
-/// `timeouts` of `v1beta4`, if there is one to set.
+/// Builds the `timeouts` section of `v1beta4`. Returns `None` if no timeout is set.
 pub(super) fn timeouts(timeouts: &Timeouts) -> Option<Value> {
     let Timeouts {
         control_plane_component_health_check,

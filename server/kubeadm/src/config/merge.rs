@@ -1,7 +1,8 @@
-//! Merges a cluster file's own fields into what Muster renders, and converts the result to the
-//! target's API.
+//! Merges the kubeadm fields of a cluster file into Muster's documents, and converts the result to
+//! the target API version.
 //!
-//! The fields were validated before (`extra`), so invalid ones cannot occur here and are ignored.
+//! The `extra` module has already validated the fields, so invalid ones are not expected here and
+//! are ignored.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -15,8 +16,9 @@ use crate::version::ConfigApi;
 /// file's are combined.
 const LIST_ARGS: [&str; 1] = ["node-labels"];
 
-/// Merges `theirs` into `ours`: theirs wins, objects are merged, phases and similar lists united,
-/// arguments merged by name. Null means absent.
+/// Merges `theirs` (from the cluster file) into `ours` (from Muster). Values in `theirs` take
+/// precedence. Objects are merged recursively, phase lists and similar lists are combined, and
+/// arguments are merged by name. Null counts as absent.
 pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'static [Field]) {
     for (name, value) in theirs.as_object().into_iter().flatten() {
         let Some(field) = schema::find(fields, name) else {
@@ -59,8 +61,8 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
     }
 }
 
-/// The union of both lists, ours first. If it contains `all`, only that is kept: kubeadm refuses it
-/// beside other names.
+/// Returns the union of both lists, with `ours` first. If it contains `all`, only that entry is
+/// kept, because kubeadm rejects `all` combined with other names.
 fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
     let lists = [ours, Some(theirs)];
     let mut united: Vec<Value> = Vec::new();
@@ -76,8 +78,8 @@ fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
     }
 }
 
-/// Merges arguments by name; theirs win. For a list argument that both have, the entries are
-/// combined.
+/// Merges arguments by name, with `theirs` taking precedence. If both set a list argument, its
+/// entries are combined.
 fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
     let mut merged = Vec::new();
     let mut theirs = theirs;
@@ -87,7 +89,7 @@ fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
             Some(other) if LIST_ARGS.contains(&arg.name.as_str()) => {
                 other.value = merge_pairs(&arg.value, &other.value);
             }
-            // Theirs is for all nodes, ours for this one.
+            // The node's own address takes precedence over the cluster-wide value.
             Some(other) if arg.name == NODE_IP => other.value = arg.value,
             Some(_) => {}
         }
@@ -96,21 +98,21 @@ fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
     merged
 }
 
-/// `a=1,b=2` and `b=3` to `a=1,b=3`.
+/// Merges two `key=value` lists by key. For example, `a=1,b=2` and `b=3` give `a=1,b=3`.
 fn merge_pairs(ours: &str, theirs: &str) -> String {
     let pairs = ours.split(',').chain(theirs.split(',')).filter(|pair| !pair.is_empty());
     let by_key: BTreeMap<&str, &str> = pairs.map(|pair| (pair.split('=').next().unwrap_or(pair), pair)).collect();
     by_key.into_values().collect::<Vec<_>>().join(",")
 }
 
-/// The newest API's shape.
+/// Serializes arguments as a list of `{name, value}`, the format of the newest API.
 pub(super) fn write_args(args: impl IntoIterator<Item = Arg>) -> Value {
     let list = args.into_iter().map(|arg| json!({ "name": arg.name, "value": arg.value }));
     Value::Array(list.collect())
 }
 
-/// Turns lists of arguments into maps where the target's API wants maps. `path` is where the tree
-/// stands.
+/// Converts argument lists to maps for APIs before `v1beta4`. `path` is the tree's location, for
+/// error messages.
 pub(super) fn take_down(
     tree: &mut Map<String, Value>,
     fields: &'static [Field],
@@ -160,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_merged_and_their_scalars_win() {
+    fn objects_merge_and_cluster_file_scalars_win() {
         assert_eq!(
             merged(
                 json!({ "networking": { "podSubnet": "a", "dnsDomain": "b" } }),
@@ -172,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn skipped_phases_are_united_and_all_stands_alone() {
+    fn lists_are_combined_and_all_replaces_other_entries() {
         let ours =
             json!({ "skipPhases": ["preflight", "addon"], "nodeRegistration": { "ignorePreflightErrors": ["Swap"] } });
         let theirs =
@@ -187,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn arguments_are_merged_by_name_in_either_shape() {
+    fn arguments_merge_by_name_from_list_or_map() {
         let ours = json!({ "nodeRegistration": { "kubeletExtraArgs": [
             { "name": "provider-id", "value": "m://1" }, { "name": "node-labels", "value": "a=1,b=2" }, { "name": "v", "value": "1" },
         ] } });
@@ -208,20 +210,20 @@ mod tests {
     }
 
     #[test]
-    fn a_nodes_own_address_counts_more_than_the_family_for_all() {
+    fn node_address_overrides_cluster_wide_node_ip() {
         let args = |address: &str| json!({ "nodeRegistration": { "kubeletExtraArgs": [{ "name": "node-ip", "value": address }] } });
         assert_eq!(merged(args("2001:db8::11"), args("::"), schema::JOIN), args("2001:db8::11"));
         assert_eq!(merged(json!({ "nodeRegistration": {} }), args("::"), schema::JOIN), args("::"));
     }
 
     #[test]
-    fn what_is_owned_is_not_merged_even_if_it_got_here() {
+    fn muster_managed_fields_are_never_merged() {
         let ours = json!({ "clusterName": "ours" });
         assert_eq!(merged(ours.clone(), json!({ "clusterName": "theirs" }), schema::CLUSTER), ours);
     }
 
     #[test]
-    fn lists_become_maps_before_v1beta4_and_repetitions_are_refused() {
+    fn older_apis_get_argument_maps_and_reject_duplicates() {
         let tree = json!({ "etcd": { "local": { "extraArgs": [{ "name": "a", "value": "1" }, { "name": "b", "value": "2" }] } } });
         let mut map = tree.as_object().unwrap().clone();
         take_down(&mut map, schema::CLUSTER, ConfigApi::V1Beta4, "cluster").unwrap();

@@ -1,9 +1,9 @@
-//! The fields of kubeadm's configuration types, as data: which exist in which API, their shapes,
-//! and which are Muster's own.
+//! The schema of kubeadm's configuration types: the fields of each API version, their types, and
+//! which of them Muster manages.
 //!
 //! Source: `apis/kubeadm/{v1beta2,v1beta3,v1beta4}/types.go` and `apis/bootstraptoken/v1/types.go`
-//! of kubeadm 1.36 (`v1beta2` of 1.26, the last that had it), and the field lists in the `doc.go`
-//! of `v1beta4` for later additions.
+//! of kubeadm 1.36 (`v1beta2` from 1.26, the last release that had it), and the field lists in the
+//! `doc.go` of `v1beta4` for later additions.
 
 mod kubelet;
 mod proxy;
@@ -15,27 +15,29 @@ pub(super) use text::is_certificate_name;
 
 use crate::version::ConfigApi::{self, V1Beta2, V1Beta3, V1Beta4};
 
-/// A field of a document.
+/// The schema of one configuration field.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Field {
     pub(super) name: &'static str,
     pub(super) shape: Shape,
-    /// The first API that has it.
+    /// The first API version that has the field.
     pub(super) from: ConfigApi,
-    /// The last API that has it.
+    /// The last API version that has the field.
     pub(super) until: ConfigApi,
-    /// The first minor version that has it, where it came later than its API; 0 otherwise.
+    /// The first Kubernetes minor version that has the field, if it was added after its API version
+    /// was introduced. Otherwise 0.
     pub(super) since_minor: u32,
 }
 
-/// What a field holds.
+/// The type of a field's value.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Shape {
-    /// Text.
+    /// A string.
     Text,
-    /// Text with a check that kubeadm also makes, and a description of what is expected.
+    /// A string with a validation function that mirrors kubeadm's, and a description of the
+    /// expected format.
     Checked(fn(&str) -> bool, &'static str),
-    /// A list of names and addresses for a certificate, united with ours.
+    /// A list of certificate SANs, combined with Muster's list.
     Names,
     /// `true` or `false`.
     Flag,
@@ -43,26 +45,26 @@ pub(super) enum Shape {
     Port,
     /// A number.
     Number,
-    /// Names with text.
+    /// A map of strings.
     TextMap,
-    /// Text of Go's form `1h30m0s`.
+    /// A Go duration string such as `1h30m0s`.
     Duration,
-    /// A list of text that replaces ours.
+    /// A list of strings that replaces Muster's list.
     Texts,
-    /// A list of text that is united with ours.
+    /// A list of strings that is combined with Muster's list.
     Union,
-    /// Flag names with `true` or `false`.
+    /// A map of feature gate names to booleans.
     Gates,
-    /// Arguments of a program: a list of name and value, or a map before `v1beta4`. The names
-    /// listed are Muster's own, each with the reason.
+    /// A component's arguments: a list of `{name, value}`, or a map before `v1beta4`. Holds the
+    /// names of the Muster-managed flags, each with the reason.
     Args(&'static [(&'static str, &'static str)]),
     /// An object.
     Tree(&'static [Field]),
-    /// A list of objects that replaces ours.
+    /// A list of objects that replaces Muster's list.
     Trees(&'static [Field]),
-    /// Any value; the program that reads it validates it.
+    /// Any value. The component that reads it validates it.
     Open,
-    /// Set by Muster alone, with the reason.
+    /// A field that only Muster may set. Holds the reason.
     Owned(&'static str),
 }
 
@@ -93,11 +95,11 @@ const IMAGE_REPOSITORY: Field = f(
 
 const API_VERSION: Field = f("apiVersion", Owned("it follows from the cluster's Kubernetes version"));
 const KIND: Field = f("kind", Owned("it follows from the section of the cluster file"));
-/// A dry run exits 0 without doing anything, which would be taken for a node that has joined.
+/// A dry run exits with 0 without doing anything, which Muster would mistake for a successful join.
 const DRY_RUN: Field =
     f("dryRun", Owned("Muster would take a dry run for the real thing (use a rehearsal)")).from(V1Beta4);
 
-/// `InitConfiguration`.
+/// The fields of `InitConfiguration`.
 pub(super) const INIT: &[Field] = &[
     API_VERSION,
     KIND,
@@ -106,13 +108,13 @@ pub(super) const INIT: &[Field] = &[
     f("nodeRegistration", Tree(NODE_REGISTRATION)),
     f("localAPIEndpoint", Tree(LOCAL_API)),
     f("certificateKey", Owned("Muster makes the certificate key")),
-    // Not in v1beta2, where it becomes the flag of the same name.
+    // v1beta2 lacks this field, so it is passed as `--skip-phases` there.
     f("skipPhases", Union),
     f("patches", Tree(PATCHES)).from(V1Beta3),
     f("timeouts", Tree(TIMEOUTS)).from(V1Beta4),
 ];
 
-/// `JoinConfiguration`.
+/// The fields of `JoinConfiguration`.
 pub(super) const JOIN: &[Field] = &[
     API_VERSION,
     KIND,
@@ -126,7 +128,8 @@ pub(super) const JOIN: &[Field] = &[
     f("timeouts", Tree(TIMEOUTS)).from(V1Beta4),
 ];
 
-/// The port counts for all control planes, the later ones too.
+/// The fields of `localAPIEndpoint`. The port applies to all control-plane nodes, including those
+/// that join later.
 const LOCAL_API: &[Field] = &[
     f("advertiseAddress", Owned("it differs from node to node: write the node's own (spec.pools[].nodes[].address)")),
     f("bindPort", Port),
@@ -176,7 +179,7 @@ const TIMEOUTS: &[Field] = &[
     f("upgradeManifests", Duration),
 ];
 
-/// `ClusterConfiguration`.
+/// The fields of `ClusterConfiguration`.
 pub(super) const CLUSTER: &[Field] = &[
     API_VERSION,
     KIND,
@@ -242,7 +245,7 @@ const ETCD_EXTERNAL: &[Field] = &[
     f("keyFile", PATH),
 ];
 
-/// Looks a field up by name, whatever the API.
+/// Looks up a field by name, regardless of API version.
 pub(super) fn find(fields: &'static [Field], name: &str) -> Option<&'static Field> {
     fields.iter().find(|field| field.name == name)
 }

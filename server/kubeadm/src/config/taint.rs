@@ -1,4 +1,4 @@
-//! Taints as people write them: `key=value:Effect`, or `key:Effect`, as `kubectl taint` has it.
+//! Parses taints in the syntax of `kubectl taint`: `key=value:Effect` or `key:Effect`.
 
 use std::str::FromStr;
 
@@ -7,13 +7,13 @@ use crate::labels;
 
 const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
-/// What is no taint.
+/// The error returned when a string is not a valid taint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is no taint; write it like dedicated=gpu:NoSchedule (or PreferNoSchedule, NoExecute)")]
 pub struct TaintError(String);
 
 impl Taint {
-    /// kubeadm's own on control planes.
+    /// Returns the taint that kubeadm puts on control-plane nodes.
     #[must_use]
     pub fn of_control_planes() -> Self {
         Self { key: "node-role.kubernetes.io/control-plane".into(), value: None, effect: "NoSchedule".into() }
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn taints_are_read_as_kubectl_reads_them() {
+    fn taint_parsing_matches_kubectl() {
         let taint = |key: &str, value: Option<&str>, effect: &str| Taint {
             key: key.into(),
             value: value.map(str::to_owned),

@@ -1,4 +1,4 @@
-//! Whole files, compared with golden ones and, where a real kubeadm is at hand, judged by it.
+//! Tests of complete rendered files, against golden files and, if available, a real kubeadm binary.
 
 mod field;
 mod fixtures;
@@ -9,14 +9,14 @@ use super::*;
 use fixtures::{init, join_control_plane, join_worker};
 use serde_json::{Value, json};
 
-/// The documents of a file.
+/// Parses the YAML documents of a rendered file.
 fn documents(rendered: &Rendered) -> Vec<Value> {
     let parts = rendered.file.expose().split("---\n");
     parts.map(|part| serde_saphyr::from_str(part).unwrap()).collect()
 }
 
 #[test]
-fn the_masked_copy_differs_only_in_tokens_and_keys() {
+fn masked_copy_differs_only_in_tokens_and_keys() {
     let inputs = init("v1.36.2");
     let rendered = render_init(&inputs).unwrap();
     let secrets = [inputs.tokens[0].token.expose(), inputs.certificate_key.unwrap().expose()];
@@ -34,7 +34,7 @@ fn the_masked_copy_differs_only_in_tokens_and_keys() {
 }
 
 #[test]
-fn skipped_phases_are_ours_and_theirs() {
+fn skip_phases_combine_muster_and_cluster_file_lists() {
     let mut inputs = init("v1.21.14");
     inputs.skip_phases = vec!["addon".into()];
     inputs.extra.init = json!({ "skipPhases": ["mark-control-plane", "addon"] });
@@ -42,7 +42,7 @@ fn skipped_phases_are_ours_and_theirs() {
 }
 
 #[test]
-fn taints_left_to_kubeadm_and_no_taints_are_different_files() {
+fn default_taints_and_empty_taints_render_differently() {
     let mut inputs = join_worker("v1.36.2");
     inputs.extra.join = Value::Null;
     inputs.node.taints = Taints::Default;
@@ -52,7 +52,7 @@ fn taints_left_to_kubeadm_and_no_taints_are_different_files() {
 }
 
 #[test]
-fn discovery_by_token_needs_a_pin_or_the_word_of_an_operator() {
+fn token_discovery_requires_pin_or_explicit_opt_out() {
     let mut inputs = join_control_plane("v1.36.2");
     let Discovery::Token { pins, .. } = &mut inputs.discovery else { panic!() };
     pins.clear();
@@ -65,7 +65,7 @@ fn discovery_by_token_needs_a_pin_or_the_word_of_an_operator() {
 }
 
 #[test]
-fn a_token_of_digits_stays_text() {
+fn all_digit_token_is_rendered_as_string() {
     let mut inputs = join_worker("v1.36.2");
     inputs.tls_bootstrap_token = Some(crate::token::BootstrapToken::parse("123456.0123456789012345").unwrap());
     let tree = &documents(&render_join(&inputs).unwrap())[0];
@@ -75,7 +75,7 @@ fn a_token_of_digits_stays_text() {
 type Change = fn(&mut InitInputs);
 
 #[test]
-fn inputs_that_kubeadm_would_refuse_or_widen_are_refused_here() {
+fn invalid_or_overprivileged_inputs_are_rejected() {
     let cases: [(Change, ConfigError); 7] = [
         (|i| i.node.name = "Node_1".into(), ConfigError::NodeName("Node_1".into())),
         (
@@ -104,7 +104,7 @@ fn inputs_that_kubeadm_would_refuse_or_widen_are_refused_here() {
 }
 
 #[test]
-fn a_cluster_files_fields_that_do_not_fit_stop_the_rendering() {
+fn invalid_cluster_file_fields_fail_rendering() {
     let mut inputs = join_worker("v1.36.2");
     inputs.extra.cluster = json!({ "clusterName": "x" });
     assert!(matches!(render_join(&inputs), Err(ConfigError::Extra(_))));

@@ -1,4 +1,4 @@
-//! Whether a control plane that kubeadm builds from `kubeadm-config` is like those that run.
+//! Checks whether a control-plane node built from `kubeadm-config` would match the running ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// How the names of the flags begin that kubeadm gives to every API server.
+/// Name prefixes of the flags that kubeadm sets on every API server.
 const KUBEADMS_FLAGS: [&str; 20] = [
     "advertise-address",
     "allow-privileged",
@@ -40,18 +40,19 @@ const KUBEADMS_FLAGS: [&str; 20] = [
     "tls-private-key-file",
 ];
 
-/// kubeadm's values of those among them that people change by hand.
+/// kubeadm's defaults for those of its flags that are often edited by hand.
 const USUAL: [(&str, &str); 3] = [
     ("authorization-mode", "Node,RBAC"),
     ("enable-admission-plugins", "NodeRestriction"),
     ("service-account-issuer", "https://kubernetes.default.svc."),
 ];
 
-/// kubeadm brings a new control plane no files but those of the PKI.
+/// The hint for flags that name a file. kubeadm copies only PKI files to a new control-plane node.
 const BRING: &str = "copy its file to each new control plane";
-/// Without this flag an API server can't read the Secrets that the others have written.
+/// The encryption flag, without which an API server can't read the Secrets that the others have
+/// written.
 const ENCRYPTION: &str = "encryption-provider-config";
-/// Names in one sentence.
+/// The maximum number of flag names listed in one message.
 const NAMES_SHOWN: usize = 10;
 
 pub(super) fn judge(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut Verdict) {
@@ -121,7 +122,7 @@ fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFiel
     }
 }
 
-/// The flags of an API server's Pod, by name.
+/// Returns the command-line flags of a Pod's first container, by name.
 pub(super) fn flags_of(pod: &Value) -> BTreeMap<&str, &str> {
     let container = &pod["spec"]["containers"][0];
     let words = [&container["command"], &container["args"]].into_iter().filter_map(Value::as_array).flatten();
@@ -129,7 +130,7 @@ pub(super) fn flags_of(pod: &Value) -> BTreeMap<&str, &str> {
     flags.map(|flag| flag.split_once('=').unwrap_or((flag, ""))).collect()
 }
 
-/// Flags that somebody has written into the manifests by hand.
+/// Reports API server flags that were edited by hand in the static Pod manifests.
 fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut Verdict) {
     let written = Flags::of(fields, API_SERVER);
     let is_known = |name: &str| {
@@ -165,7 +166,7 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut Verdict) {
     }
 }
 
-/// What kubeadm expects on a new control plane and does not bring.
+/// Reports prerequisites of a new control-plane node that kubeadm does not provide.
 pub(super) fn what_they_need(fields: &KubeadmFields, verdict: &mut Verdict) {
     let is_of_pki = |file: &str| {
         ["/ca.crt", "/ca.key"].iter().any(|name| file.strip_suffix(name) == Some(DEFAULT_CERTIFICATES_DIR))

@@ -1,4 +1,5 @@
-//! Clusters that other systems have made, and clusters that are not as their ConfigMaps say.
+//! Tests with clusters created by other installers, and clusters that have drifted from their
+//! ConfigMaps.
 
 use serde_json::json;
 
@@ -17,7 +18,7 @@ fn kubeconfig(server: &str) -> String {
     json!({ "clusters": [{ "cluster": { "server": format!("https://{server}") } }] }).to_string()
 }
 
-/// A cluster that plain kubeadm has made, with `from` replaced by `to` in its configuration.
+/// Returns a survey of a plain kubeadm cluster, with `from` replaced by `to` in its configuration.
 fn written(from: &str, to: &str) -> Survey {
     let node = json!({
         "metadata": { "name": "cp1" },
@@ -59,7 +60,7 @@ fn with_node(node: Value) -> Survey {
 }
 
 #[test]
-fn a_cluster_that_is_as_it_is_written_can_have_everything() {
+fn cluster_matching_its_configuration_has_no_findings() {
     assert_eq!((plain().refusal(), plain().verdict(true)), (None, Verdict::default()));
     let vendors =
         Survey { version: "v1.34.3-eks-a737599".into(), api_servers: vec![], ..written("34.3", "34.3-eks-1-34-7") };
@@ -68,7 +69,7 @@ fn a_cluster_that_is_as_it_is_written_can_have_everything() {
 }
 
 #[test]
-fn a_system_without_kubeadm_is_refused_by_its_name() {
+fn non_kubeadm_distribution_is_rejected_by_name() {
     let label = |key: &str| json!({ "metadata": { "labels": { key: "" } } });
     for (version, node, name) in [
         ("v1.34.3+k3s1", Value::Null, "k3s"),
@@ -90,7 +91,7 @@ fn a_system_without_kubeadm_is_refused_by_its_name() {
 }
 
 #[test]
-fn where_a_new_control_plane_would_differ_from_the_others_only_workers_can_be_added() {
+fn control_plane_drift_restricts_cluster_to_workers() {
     let cluster_api = json!({ "metadata": { "annotations": { "cluster.x-k8s.io/machine": "m1" } } });
     for (survey, why) in [
         (written("controlPlaneEndpoint", "other"), "no controlPlaneEndpoint"),
@@ -114,7 +115,7 @@ fn where_a_new_control_plane_would_differ_from_the_others_only_workers_can_be_ad
 }
 
 #[test]
-fn what_machines_will_miss_is_said() {
+fn missing_node_prerequisites_are_reported() {
     for (survey, said) in [
         (Survey { kubelet: Seen::Absent, ..plain() }, "upload-config kubelet"),
         (Survey { kubelet: Seen::There("address: 192.0.2.11".into()), ..plain() }, "kubelet.address in kubelet-config"),
@@ -136,7 +137,7 @@ fn what_machines_will_miss_is_said() {
 }
 
 #[test]
-fn what_decides_a_join_is_taken_over_and_what_is_written_stays() {
+fn import_copies_join_settings_and_keeps_explicit_values() {
     let mut survey = with_flag("--secure-port=8443");
     let more = "controllerManager: { extraArgs: { allocate-node-cidrs: 'false', profiling: 'false' } }
 etcd: { external: { endpoints: ['http://192.0.2.31:2379'], caFile: '', certFile: '', keyFile: '' } }
@@ -162,7 +163,7 @@ certificatesDir: /etc/kubernetes/ssl";
 }
 
 #[test]
-fn a_resolver_file_that_not_every_machine_has_is_taken_over() {
+fn import_copies_non_default_resolv_conf() {
     let of_systemd = "/run/systemd/resolve/resolv.conf";
     for (path, expected) in [(of_systemd, json!(of_systemd)), ("/etc/resolv.conf", Value::Null)] {
         let survey = Survey { kubelet: Seen::There(format!("resolvConf: {path}")), ..plain() };
@@ -173,7 +174,7 @@ fn a_resolver_file_that_not_every_machine_has_is_taken_over() {
 }
 
 #[test]
-fn a_pki_that_the_api_servers_do_not_run_with_is_noticed() {
+fn pki_mismatch_with_api_servers_is_detected() {
     let file = |name: &str| (name.to_owned(), vectors::bytes(&format!("external-etcd/pki/{name}")));
     let files = BTreeMap::from(["sa.pub", "front-proxy-ca.crt"].map(file));
     let trusts = |name: &str| Survey { front_proxy_ca: vectors::text(&format!("external-etcd/pki/{name}")), ..plain() };
@@ -183,7 +184,7 @@ fn a_pki_that_the_api_servers_do_not_run_with_is_noticed() {
 }
 
 #[test]
-fn what_keeps_machines_out_of_a_cluster_that_runs_is_said_with_its_fix() {
+fn join_blockers_are_reported_with_fix() {
     let down = json!({ "conditions": [{ "type": "Ready", "status": "Unknown" }] });
     let healthy = || {
         let pod = |name: &str| json!({ "metadata": { "name": name, "labels": { "component": name } } });
@@ -229,7 +230,7 @@ fn what_keeps_machines_out_of_a_cluster_that_runs_is_said_with_its_fix() {
 }
 
 #[test]
-fn cluster_info_gives_an_endpoint_its_port_and_is_compared_with_the_authority() {
+fn cluster_info_supplies_endpoint_port_and_ca_is_compared() {
     let bare = Survey { cluster_info: kubeconfig("k8s.site.example:8443"), ..written(":6443", "") };
     assert_eq!((bare.endpoint().unwrap().as_str(), bare.verdict(true)), ("k8s.site.example:8443", Verdict::default()));
     let pem = |name: &str| vectors::text(&format!("external-etcd/pki/{name}"));
@@ -241,7 +242,7 @@ fn cluster_info_gives_an_endpoint_its_port_and_is_compared_with_the_authority() 
 }
 
 #[test]
-fn files_that_only_the_old_control_planes_have_are_required_of_new_ones() {
+fn api_server_files_are_required_on_new_control_planes() {
     let survey = with(
         "apiServer:
   extraArgs: { encryption-provider-config: /in/keys.yaml, audit-policy-file: /by/a/patch.yaml }

@@ -1,5 +1,6 @@
-//! What a join needs of the cluster besides its settings: kubeadm's roles, a controller manager
-//! that signs, and an etcd that can take a member. All of it can be mended after the import.
+//! Checks the join prerequisites of a cluster other than its settings: kubeadm's roles, a
+//! controller manager that signs certificates, and an etcd cluster that can add a member. All of
+//! these can be fixed after the import.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::{KubeadmFields, claim::word};
@@ -8,7 +9,8 @@ use serde_json::Value;
 use super::{Seen, Survey, control_planes::flags_of};
 use crate::pin::pins_of_pem;
 
-/// What kubeadm makes and a join needs: its path in the API, and what to say if it is gone.
+/// The objects that kubeadm creates and a join requires, each as its API path and the warning to
+/// show if it is missing.
 pub const NEEDED: [(&str, &str); 4] = [
     (
         "/apis/rbac.authorization.k8s.io/v1/clusterroles/kubeadm:get-nodes",
@@ -28,10 +30,11 @@ pub const NEEDED: [(&str, &str); 4] = [
     ),
 ];
 
-/// kubeadm finds the members of etcd by this annotation of their Pods.
+/// The Pod annotation that kubeadm uses to find etcd members.
 const OF_ETCD: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
 
-/// Whether a Node or a Pod says that it is not ready. Without that condition nothing is known.
+/// Checks whether a Node or Pod has a `Ready` condition that is not `True`. Returns `false` if the
+/// condition is absent.
 fn is_down(object: &Value) -> bool {
     let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
     conditions.any(|it| it["type"] == "Ready" && it["status"] != "True")
@@ -42,7 +45,7 @@ impl Survey {
         self.static_pods.iter().filter(|pod| pod["metadata"]["labels"]["component"] == component).collect()
     }
 
-    /// What keeps any machine from joining.
+    /// Adds a note for each problem that prevents nodes from joining.
     pub(super) fn for_a_join(&self, notes: &mut Vec<String>) {
         let mut note = |is_so: bool, text: &str| notes.extend(is_so.then(|| text.to_owned()));
         NEEDED.iter().for_each(|(path, text)| note(self.absent.contains(path), text));
@@ -86,7 +89,7 @@ impl Survey {
         );
     }
 
-    /// What keeps a control plane from becoming a member of etcd.
+    /// Adds a note for each problem that prevents a new control-plane node from joining etcd.
     pub(super) fn for_etcd(&self, fields: &KubeadmFields, notes: &mut Vec<String>) {
         if fields.has_external_etcd() {
             return;
@@ -106,7 +109,7 @@ impl Survey {
         }
     }
 
-    /// A note if `cluster-info` has none of the authorities in the PEM `authority`.
+    /// Returns a warning if `cluster-info` contains none of the CAs in the PEM bundle `authority`.
     #[must_use]
     pub fn other_published_authority(&self, authority: &str) -> Option<String> {
         let info: Value = serde_saphyr::from_str(&self.cluster_info).ok()?;

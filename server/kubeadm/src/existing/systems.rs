@@ -1,12 +1,13 @@
-//! Who made a cluster, by the marks that installers leave in its version and on its Nodes.
+//! Detects which installer created a cluster, from markers in its version string and on its Nodes.
 //!
-//! Source: each project's documentation. None of them was run.
+//! Source: each project's documentation. The markers were not verified against real clusters.
 
 use serde_json::Value;
 
 use super::{Survey, Verdict};
 
-/// Systems without kubeadm: a mark, the name, and how they add machines.
+/// Distributions that do not use kubeadm, each as its marker, its name and a hint on how to add
+/// nodes.
 const FOREIGN: [(&str, &str, &str); 12] = [
     ("+k3s", "k3s", "`k3s agent` adds one"),
     ("+rke2", "RKE2", "`rke2 agent` adds one"),
@@ -22,7 +23,7 @@ const FOREIGN: [(&str, &str, &str); 12] = [
     ("doks.digitalocean.com/", "DigitalOcean Kubernetes", "its node pools add them"),
 ];
 
-/// Systems that run a cluster of kubeadm's in containers or virtual machines of one computer.
+/// Tools that run a kubeadm cluster in containers or virtual machines on a single host.
 const LOCAL: [(&str, &str); 2] = [("kind://", "kind"), ("minikube.k8s.io/", "minikube")];
 
 /// Cluster API's annotation on the Nodes of its Machines.
@@ -38,12 +39,13 @@ fn has_mark(survey: &Survey, mark: &str) -> bool {
     survey.version.contains(mark) || survey.nodes.iter().any(has)
 }
 
-/// The name of a system without kubeadm that the cluster looks like, and how that adds machines.
+/// Returns the name of the non-kubeadm distribution that the cluster appears to be, and a hint on
+/// how to add nodes to it.
 pub(super) fn foreign(survey: &Survey) -> Option<(&'static str, &'static str)> {
     FOREIGN.into_iter().find(|(mark, ..)| has_mark(survey, mark)).map(|(_, name, instead)| (name, instead))
 }
 
-/// What follows for a cluster that another program has made with kubeadm.
+/// Reports the limitations of a kubeadm cluster that kind, minikube or Cluster API created.
 pub(super) fn judge(survey: &Survey, verdict: &mut Verdict) {
     if let Some((_, name)) = LOCAL.into_iter().find(|(mark, _)| has_mark(survey, mark)) {
         let note = format!("{name} made it: usually only the machines in {name}'s own network reach its endpoint");

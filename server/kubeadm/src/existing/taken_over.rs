@@ -1,5 +1,5 @@
-//! The kubeadm fields that an imported cluster brings along: those that decide how Muster joins a
-//! machine, or checks a cluster file.
+//! The kubeadm fields that Muster copies from an imported cluster: those that affect how it joins
+//! nodes or validates a cluster file.
 
 use std::path::Path;
 
@@ -14,12 +14,12 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// The kubelet's flag for the CA that verifies the API server's calls to it.
+/// The kubelet flag for the CA that verifies the API server's client certificate.
 const CLIENT_CA: &str = "client-ca-file";
 
-/// The flags that are taken over, by program.
+/// The flags that an import copies, by component.
 const FLAGS: [(&str, &[&str]); 3] = [
-    // Preflight holds a control plane back that lacks these files.
+    // Preflight blocks a control-plane node that lacks these files.
     (API_SERVER, &["admission-control-config-file", "audit-policy-file", "encryption-provider-config"]),
     (
         MANAGER,
@@ -35,12 +35,12 @@ const FLAGS: [(&str, &[&str]); 3] = [
 ];
 
 impl Survey {
-    /// The cluster's settings, as a cluster file would have them; give them to [`fill_in`].
+    /// Returns the cluster's settings as cluster file fields, to be passed to [`fill_in`].
     #[must_use]
     pub fn fields(&self) -> KubeadmFields {
         let Some(configuration) = self.configuration.there() else { return KubeadmFields::default() };
         let mut fields = KubeadmFields { cluster: configuration.whole.clone(), ..KubeadmFields::default() };
-        // kubeadm stores the files that an etcd without TLS does not have as empty texts.
+        // For etcd without TLS, kubeadm stores the file paths as empty strings.
         if let Some(Value::Object(external)) = fields.cluster.pointer_mut("/etcd/external") {
             external.retain(|_, value| value != "" && !value.is_null());
         }
@@ -48,8 +48,8 @@ impl Survey {
         if let Some(port) = port.filter(|port| *port != DEFAULT_PORT) {
             fields.init = json!({ "localAPIEndpoint": { "bindPort": port } });
         }
-        // A kubelet does not start without the file that `kubelet-config` names, and `kubeadm join`
-        // writes the CA to its usual place. A flag counts instead of that setting.
+        // The kubelet fails to start without the CA file named in `kubelet-config`, but `kubeadm
+        // join` writes the CA to the default path. The flag overrides that setting.
         let (kubelet, usual) = (self.kubelet_fields(), format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt"));
         let folder = configuration.whole["certificatesDir"].as_str().unwrap_or(DEFAULT_CERTIFICATES_DIR);
         let clusters = format!("{}/ca.crt", folder.trim_end_matches('/'));
@@ -57,11 +57,13 @@ impl Survey {
         if wanted == clusters && clusters != usual {
             fields.join = json!({ "nodeRegistration": { "kubeletExtraArgs": { CLIENT_CA: usual } } });
         }
-        // kubeadm writes the first node's file there for all. A node without it starts no Pod.
+        // kubeadm stores the first node's path for all nodes. A node without that file can't start
+        // Pods.
         if let Some(path) = kubelet["resolvConf"].as_str().filter(|path| !["", "/etc/resolv.conf"].contains(path)) {
             fields.kubelet = json!({ "resolvConf": path });
         }
-        // Preflight compares these with each machine. A kubelet refuses swap unless it is told.
+        // Preflight checks each machine against these settings. By default the kubelet fails if
+        // swap is on.
         if kubelet.is_object() {
             fields.kubelet["failSwapOn"] = (kubelet["failSwapOn"] != false).into();
         }
@@ -72,9 +74,9 @@ impl Survey {
     }
 }
 
-/// Copies what an import takes over from `known` to `own`, where `own` does not say it. Feature
-/// gates that `version` no longer has are left out. So is whatever does not fit a malformed `own`,
-/// which is refused afterwards.
+/// Copies the imported settings from `known` to `own`, without overwriting fields that `own` sets.
+/// Skips feature gates that `version` no longer has, and fields that can't be set because `own` is
+/// malformed, which validation rejects later.
 pub fn fill_in(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
     if own.cluster["etcd"].is_null() {
         copy(own, known, "cluster.etcd.external");
@@ -111,7 +113,8 @@ pub fn fill_in(own: &mut KubeadmFields, known: &KubeadmFields, version: &str) {
     }
 }
 
-/// Whether these fields say where on the machine a file of the API server is. A patch may mount it.
+/// Checks whether an API server file is in a volume that these fields or kubeadm mount. Volumes
+/// added by patches are not considered.
 fn is_mounted(fields: &KubeadmFields, file: &str) -> bool {
     let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
     let folders = volumes.filter_map(|volume| volume["mountPath"].as_str());
@@ -128,7 +131,8 @@ fn copy(own: &mut KubeadmFields, known: &KubeadmFields, path: &str) {
     }
 }
 
-/// The place at a path, made if it is missing. `None` if something on the way is no object.
+/// Returns the value at a dotted path, creating it if it is missing. Returns `None` if a parent is
+/// not an object.
 fn place<'a>(fields: &'a mut KubeadmFields, path: &str) -> Option<&'a mut Value> {
     let mut parts = path.split('.');
     let tree = match parts.next()? {

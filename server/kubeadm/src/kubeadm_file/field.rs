@@ -1,4 +1,4 @@
-//! kubeadm's files as people keep them in their repositories.
+//! Tests with real-world kubeadm configuration files.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ fn text(name: &str) -> String {
 }
 
 #[test]
-fn each_gives_a_cluster_file_that_apply_takes_or_one_sentence_that_says_what_to_write() {
+fn real_world_files_convert_or_give_actionable_error() {
     for name in
         ["b-configmap", "c-one-nodes-addresses", "d-misplaced-endpoint", "e-join-and-init-together", "g-rootless"]
     {
@@ -29,7 +29,7 @@ fn each_gives_a_cluster_file_that_apply_takes_or_one_sentence_that_says_what_to_
 }
 
 #[test]
-fn what_belongs_to_one_node_is_left_out_with_that_reason() {
+fn node_specific_values_are_dropped_with_reason() {
     let FromKubeadm { spec, left_out, .. } = read(&text("c-one-nodes-addresses")).unwrap();
     assert_eq!(spec.kubeadm, KubeadmFields::default());
     assert_eq!(left_out.len(), 6, "{left_out:#?}");
@@ -38,7 +38,7 @@ fn what_belongs_to_one_node_is_left_out_with_that_reason() {
 }
 
 #[test]
-fn the_config_maps_of_a_cluster_are_read_as_kubectl_lists_them() {
+fn config_map_list_from_kubectl_is_converted() {
     let map = |key: &str, text: Value| json!({ "kind": "ConfigMap", "data": { key: text.to_string() } });
     let cluster = json!({ "kind": "ClusterConfiguration", "kubernetesVersion": "v1.34.3+fips.1" });
     let kubelet = json!({ "kind": "KubeletConfiguration", "imageGCHighThresholdPercent": 70 });

@@ -1,12 +1,12 @@
-//! Values from people's reports. Above each stands what the real program of Kubernetes 1.34.3 said
-//! to it.
+//! Regression tests with values from real-world bug reports. The comment above each case quotes the
+//! error of the Kubernetes 1.34.3 component.
 
 use serde_json::{Value, json};
 
 use super::*;
 use crate::{cluster_spec, subnets, vectors};
 
-/// A spec with a version and an endpoint, and `yaml` beside them.
+/// Builds a spec from `yaml`, with a default version and endpoint.
 fn spec(yaml: &str) -> ClusterSpec {
     let mut tree: Value = serde_saphyr::from_str(&format!("{{ {yaml} }}")).unwrap();
     tree["name"] = "prod".into();
@@ -40,7 +40,7 @@ fn control_planes(nodes: &str) -> String {
     format!("pools: [{{ name: c, role: control-plane, nodes: [{nodes}] }}]")
 }
 
-/// Each case is refused in a field with that ending.
+/// Asserts that each spec is rejected in a field whose path has the given suffix.
 fn assert_refused(cases: &[(String, &str)]) {
     for (yaml, field) in cases {
         let refused = refusals(&spec(yaml), None);
@@ -52,7 +52,7 @@ const V4: &str = "10.244.0.0/16";
 const BOTH: &str = "10.244.0.0/16,fd00::/56";
 
 #[test]
-fn what_the_controller_manager_refuses_is_refused_before() {
+fn invalid_controller_manager_flags_are_rejected() {
     assert_refused(&[
         // usage of --node-cidr-mask-size is not allowed with dual-stack clusters
         (manager(BOTH, "", "node-cidr-mask-size: 24"), "mask-size"),
@@ -77,7 +77,7 @@ fn what_the_controller_manager_refuses_is_refused_before() {
 }
 
 #[test]
-fn what_the_api_server_or_etcd_refuses_is_refused_before() {
+fn invalid_api_server_and_etcd_flags_are_rejected() {
     let api = |own| flags("apiServer", own);
     let etcd = |own| format!("kubeadm: {{ cluster: {{ etcd: {{ local: {{ extraArgs: {{ {own} }} }} }} }} }}");
     assert_refused(&[
@@ -113,7 +113,7 @@ fn what_the_api_server_or_etcd_refuses_is_refused_before() {
 }
 
 #[test]
-fn what_the_kubelet_refuses_is_refused_before() {
+fn invalid_kubelet_settings_are_rejected() {
     let flag = |own| format!("kubeadm: {{ join: {{ nodeRegistration: {{ kubeletExtraArgs: {{ {own} }} }} }} }}");
     assert_refused(&[
         // imageGCLowThresholdPercent 80 must be less than imageGCHighThresholdPercent 80
@@ -151,9 +151,9 @@ fn what_the_kubelet_refuses_is_refused_before() {
     ]);
 }
 
-/// All programs start with these, and Pods then have no network, or a join fails late.
+/// All components start with these values, but Pods then have no network or a join fails late.
 #[test]
-fn what_no_program_refuses_and_cannot_work_is_refused() {
+fn settings_that_break_networking_or_joins_are_rejected() {
     assert_refused(&[
         (networks("10.0.0.0/8", ""), "podSubnet"),
         (networks("10.96.0.0/16", ""), "podSubnet"),
@@ -169,7 +169,7 @@ fn what_no_program_refuses_and_cannot_work_is_refused() {
 }
 
 #[test]
-fn what_may_be_meant_is_warned_of() {
+fn possibly_intentional_conflicts_only_warn() {
     let two = control_planes("{ name: a, address: 192.0.2.11 }, { name: b }");
     for (yaml, said) in [
         (networks("fd00::/56,10.244.0.0/16", "10.96.0.0/12,fd01::/112"), "same order"),
@@ -192,7 +192,7 @@ fn what_may_be_meant_is_warned_of() {
 }
 
 #[test]
-fn what_fits_together_is_taken_without_a_word() {
+fn consistent_settings_produce_no_warnings() {
     let audit = "extraArgs: { audit-policy-file: /etc/a/p.yaml }, extraVolumes: [{ name: a, mountPath: /etc/a }]";
     for yaml in [
         networks(BOTH, "10.96.0.0/12,fd01::/112"),
@@ -210,7 +210,7 @@ fn what_fits_together_is_taken_without_a_word() {
 }
 
 #[test]
-fn one_nodes_address_is_refused_for_each_program_and_those_of_every_node_are_fine() {
+fn node_specific_addresses_are_rejected_and_local_ones_accepted() {
     let places = [
         ("cluster.apiServer.extraArgs.advertise-address", "HOST"),
         ("cluster.apiServer.extraArgs.bind-address", "HOST"),
@@ -238,7 +238,7 @@ fn one_nodes_address_is_refused_for_each_program_and_those_of_every_node_are_fin
 }
 
 #[test]
-fn a_cluster_that_runs_is_refused_only_what_it_did_not_have() {
+fn running_cluster_is_rejected_only_for_new_errors() {
     let old = networks("10.0.0.0/8", "") + ", " + &flags("apiServer", "bind-address: 192.0.2.11");
     let running = spec(&old);
     assert_eq!(refusals(&running, None).len(), 2);
@@ -249,14 +249,14 @@ fn a_cluster_that_runs_is_refused_only_what_it_did_not_have() {
 }
 
 #[test]
-fn a_control_plane_of_the_other_family_is_refused_with_its_address_and_the_subnet() {
+fn control_plane_family_mismatch_error_names_address_and_subnet() {
     let yaml = networks("", "fd00::/112") + ", " + &control_planes("{ name: a, address: 192.0.2.11 }");
     let said = format!("{:?}", refusals(&spec(&yaml), None));
     assert!(said.contains("a has 192.0.2.11") && said.contains("service subnet, fd00::/112"), "{said}");
 }
 
 #[test]
-fn a_network_plugin_with_another_subnet_is_warned_of() {
+fn network_plugin_with_different_pod_subnet_warns() {
     let flannel = "net-conf.json: |\n  {\n    \"Network\": \"10.244.0.0/16\",\n  }\n";
     let calico = "- name: CALICO_IPV4POOL_CIDR\n  value: \"192.168.0.0/16\"\n";
     let said = |pods, manifest: &str| other_pod_subnet(&spec(&networks(pods, "")), manifest).unwrap_or_default();
@@ -265,7 +265,7 @@ fn a_network_plugin_with_another_subnet_is_warned_of() {
 }
 
 #[test]
-fn room_for_nodes_follows_every_flag_that_divides_the_subnet() {
+fn node_capacity_follows_node_cidr_flags() {
     let said = |own| subnets::too_few_parts(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
     assert!(said("node-cidr-mask-size: 22").contains("for 64 nodes"));
     assert!(said("node-cidr-mask-size-ipv4: 22").contains("for 64 nodes"));
@@ -274,7 +274,7 @@ fn room_for_nodes_follows_every_flag_that_divides_the_subnet() {
 }
 
 #[test]
-fn a_placeholder_that_nobody_filled_in_is_warned_of() {
+fn unexpanded_template_placeholder_warns() {
     for (value, is_left) in [("${ISSUER}", true), ("{{ issuer }}", true), ("<your-name>", true), ("$(NAME)", false)] {
         let found = warnings(&spec(&flags("apiServer", &format!("service-account-issuer: '{value}'"))));
         assert_eq!(found.iter().any(|fault| fault.problem.contains("placeholder")), is_left, "{value}");
@@ -282,7 +282,7 @@ fn a_placeholder_that_nobody_filled_in_is_warned_of() {
 }
 
 #[test]
-fn a_value_of_the_wrong_form_is_refused_with_the_right_one() {
+fn malformed_flag_values_are_rejected() {
     assert_refused(&[
         (flags("apiServer", "audit-log-maxage: 30d"), "maxage"),
         (flags("apiServer", "event-ttl: 7d"), "event-ttl"),
@@ -301,7 +301,7 @@ fn a_value_of_the_wrong_form_is_refused_with_the_right_one() {
 }
 
 #[test]
-fn what_starts_and_fails_later_is_warned_of_with_its_value() {
+fn settings_that_fail_after_startup_warn_with_value() {
     for (yaml, value) in [
         (flags("apiServer", "authorization-mode: RBAC"), "RBAC"),
         (flags("apiServer", "bind-address: 127.0.0.1"), "127.0.0.1"),

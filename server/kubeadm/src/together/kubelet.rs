@@ -1,5 +1,5 @@
-//! The kubelet's settings against each other and against the cluster's networks. All kubelets of a
-//! cluster read them, so one mistake stops every machine.
+//! Checks kubelet settings against each other and against the cluster's networks. All kubelets of a
+//! cluster share these settings, so one mistake affects every node.
 
 use std::net::IpAddr;
 
@@ -16,14 +16,15 @@ use crate::{
 
 /// The kubelet's default of `maxPods`.
 const PODS_USUAL: u64 = 110;
-/// kubeadm gives the Service of DNS this address of the first service subnet, counted from 0.
+/// The 0-based index of the DNS Service's address in the first Service subnet, as assigned by
+/// kubeadm.
 const DNS_AT: usize = 10;
 /// Where kubeadm writes the control plane's static Pods.
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The first minor version without `UnlimitedSwap`.
 const NO_UNLIMITED_SWAP: u32 = 30;
 
-/// The fields, and the flags that count instead of them.
+/// The kubelet's configuration fields, and the flags that override them.
 struct Settings<'a> {
     fields: &'a Value,
     flags: [Flags; 2],
@@ -46,7 +47,8 @@ impl<'a> Settings<'a> {
         self.flag(flag).and_then(|value| value.parse().ok()).or(self.fields[field].as_u64()).unwrap_or(usual)
     }
 
-    /// Zero stands for the default, as in the files that kubeadm prints.
+    /// Returns a duration field in seconds, or `usual` if it is unset. Zero also means the default,
+    /// as in the files that kubeadm prints.
     fn seconds(&self, field: &str, usual: f64) -> f64 {
         let written = self.fields[field].as_str().and_then(go_duration);
         written.filter(|time| !time.is_zero()).map_or(usual, |time| time.as_secs_f64())
@@ -151,7 +153,7 @@ fn reservations(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &st
     );
 }
 
-/// Places that kubeadm relies on.
+/// Warns about kubelet settings that differ from what kubeadm relies on.
 fn against_kubeadm(settings: &Settings<'_>, found: &mut Findings) {
     let ca = format!("{DEFAULT_CERTIFICATES_DIR}/ca.crt");
     for (path, value, kubeadms) in [
@@ -170,7 +172,7 @@ fn against_kubeadm(settings: &Settings<'_>, found: &mut Findings) {
 fn against_networks(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Findings) {
     let most = settings.number("maxPods", "max-pods", PODS_USUAL);
     for (subnet, mask) in subnets::parts(spec) {
-        // Not those of the network, the gateway and broadcast.
+        // Subtract the network, gateway and broadcast addresses.
         let room = (1_u64 << subnet.max_prefix_len().saturating_sub(mask).min(32)).saturating_sub(3);
         if room < most {
             let problem = format!(
@@ -196,12 +198,12 @@ fn against_networks(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Fin
 fn of_dns(spec: &ClusterSpec, servers: &[&str]) -> Option<(Weight, String)> {
     let services = Networks::of(spec).services;
     let first = services.first()?;
-    // In IPv4 the hosts begin after the network's own address.
+    // For IPv4, `hosts()` skips the network address.
     let kubeadms = first.hosts().nth(DNS_AT - usize::from(first.addr().is_ipv4()))?;
     let Ok(servers) = servers.iter().map(|text| text.trim().parse()).collect::<Result<Vec<IpAddr>, _>>() else {
         return Some((Weight::Refused, "must be IP addresses".to_owned()));
     };
-    // A cache on each node has a link-local address.
+    // A node-local DNS cache uses a link-local address.
     let is_cache = |address: &IpAddr| matches!(address, IpAddr::V4(address) if address.is_link_local());
     let server = servers.first().filter(|_| !servers.iter().any(|it| *it == kubeadms || is_cache(it)))?;
     let place = if services.iter().any(|it| it.contains(server)) { "is another Service" } else { "is no Service" };

@@ -1,4 +1,5 @@
-//! The subnets against each other, the endpoint, and the flags that repeat or divide them.
+//! Checks the subnets against each other, the endpoint, and the flags that duplicate or divide
+//! them.
 
 use std::net::IpAddr;
 
@@ -11,12 +12,12 @@ use crate::{
     subnets::{self, MASK, NODE_BITS_MAX, parse, written},
 };
 
-/// A cluster's subnets, each list in the order written.
+/// A cluster's Pod and Service subnets, each in their configured order.
 pub(super) struct Networks {
-    /// Empty if there is none.
+    /// The Pod subnets. Empty if none are configured.
     pub(super) pods: Vec<IpNet>,
     pub(super) services: Vec<IpNet>,
-    /// The controller manager gives each node a part of the Pod subnet.
+    /// Whether the controller manager allocates node CIDRs from the Pod subnet.
     pub(super) divides: bool,
 }
 
@@ -26,26 +27,27 @@ impl Networks {
         Self { pods, services: parse(subnets::of_services(spec)), divides: subnets::is_divided(spec) }
     }
 
-    /// Whether the first service subnet is IPv6. It decides the family of the API servers.
+    /// Checks whether the first Service subnet is IPv6. That subnet determines the address family
+    /// of the API servers.
     pub(super) fn is_ipv6(&self) -> bool {
         self.services.first().is_some_and(is_ipv6)
     }
 
-    /// The subnet that holds the address of a machine, and how bad that is.
+    /// Returns a severity and a message if a machine's address is inside the Service or Pod subnet.
     pub(super) fn holding(&self, address: IpAddr) -> Option<(Weight, String)> {
         let holds = |subnets: &[IpNet]| subnets.iter().find(|subnet| subnet.contains(&address)).copied();
         if let Some(subnet) = holds(&self.services) {
             let problem = format!("{address} lies in the service subnet {subnet}, so a Service can get that address");
             return Some((Weight::RefusedAtFirst, problem));
         }
-        // Some network plugins take addresses for Pods from the machines' own network.
+        // Some network plugins assign Pod addresses from the machines' own network.
         let weight = if self.divides { Weight::RefusedAtFirst } else { Weight::Warned };
         let subnet = holds(&self.pods)?;
         Some((weight, format!("{address} lies in the Pod subnet {subnet}, so a Pod can get that address")))
     }
 }
 
-/// What helps where a machine's address lies in a subnet of the cluster.
+/// The hint for a machine address that is inside a cluster subnet.
 pub(super) const APART: &str = "the subnets must lie outside of the machines' networks";
 
 pub(super) fn is_ipv6(subnet: &IpNet) -> bool {
@@ -56,26 +58,28 @@ pub(super) fn family(is_ipv6: bool) -> &'static str {
     if is_ipv6 { "IPv6" } else { "IPv4" }
 }
 
-/// A warning on the first of these addresses of machines that lies in a subnet of the cluster.
+/// Returns a warning for the first machine address that is inside the cluster's Pod or Service
+/// subnet.
 pub fn address_inside(spec: &ClusterSpec, addresses: impl IntoIterator<Item = IpAddr>) -> Option<String> {
     let networks = Networks::of(spec);
     let (_, problem) = addresses.into_iter().find_map(|address| networks.holding(address))?;
     Some(format!("a machine's address {problem}: {APART}"))
 }
 
-/// Why a machine with this address can't work in the cluster, if a subnet of the cluster holds it.
+/// Returns an error message if a machine can't use `address` because it conflicts with a cluster
+/// subnet.
 #[must_use]
 pub fn unusable_address(spec: &ClusterSpec, address: IpAddr) -> Option<String> {
     let (weight, problem) = Networks::of(spec).holding(address)?;
     matches!(weight, Weight::RefusedAtFirst).then_some(problem)
 }
 
-/// The lines on which, or after which, the manifests of Flannel, Calico and Cilium name the subnet
-/// of Pods.
+/// Markers for the Pod subnet in Flannel, Calico and Cilium manifests. The subnet is on the same
+/// line or the next.
 const IN_MANIFESTS: [&str; 3] = ["\"Network\":", "CALICO_IPV4POOL_CIDR", "cluster-pool-ipv4-cidr:"];
 
-/// A warning if the text of a network plugin's manifest names a subnet for Pods that does not fit
-/// the cluster's.
+/// Returns a warning if a network plugin's manifest uses a different IPv4 Pod subnet than the
+/// cluster.
 #[must_use]
 pub fn other_pod_subnet(spec: &ClusterSpec, manifest: &str) -> Option<String> {
     let pods = subnets::of_pods(spec).into_iter().find(|subnet| !is_ipv6(subnet))?;
@@ -121,8 +125,9 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     masks(spec, &networks, found);
 }
 
-/// Whether no host of the internet has these addresses: private, shared (RFC 6598), for benchmarks
-/// (RFC 2544) or documentation, or reserved. Pods often have public IPv6 addresses.
+/// Checks whether a subnet is not publicly routable: private, shared (RFC 6598), for benchmarks
+/// (RFC 2544) or documentation, or reserved. IPv6 subnets always pass, because Pods often have
+/// public IPv6 addresses.
 fn is_for_sites(subnet: &IpNet) -> bool {
     let IpAddr::V4(address) = subnet.addr() else { return true };
     address.is_private()
@@ -154,7 +159,7 @@ fn against_each_other(networks: &Networks, field: &str, found: &mut Findings) {
     }
 }
 
-/// Flags and fields that say again what `spec.kubernetes` says.
+/// Checks flags and fields that duplicate a setting in `spec.kubernetes`.
 fn written_twice(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let own = &spec.kubernetes;
     for (name, own) in
@@ -184,8 +189,8 @@ fn written_twice(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) 
     }
 }
 
-/// The controller manager's flags for the size of a node's part. kubeadm checks only those with a
-/// family in their name, and only against a subnet of that family.
+/// Checks the controller manager's node CIDR mask flags. kubeadm validates only the family-specific
+/// flags, and only against a subnet of that family.
 fn masks(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let flags = Flags::of(&spec.kubeadm, MANAGER);
     if networks.pods.is_empty() && flags.get("allocate-node-cidrs") == Some("true") {

@@ -1,4 +1,4 @@
-//! Pools and named nodes against each other, the subnets and the endpoint.
+//! Checks pools and named nodes against each other, the subnets and the endpoint.
 
 use std::{collections::BTreeSet, net::IpAddr};
 
@@ -18,7 +18,7 @@ use crate::{
 /// Checks that a Node can register with this name.
 ///
 /// # Errors
-/// A sentence that says why not.
+/// Returns a message if the name exceeds 63 characters, the limit for the host name label.
 pub fn check_node_name(name: &NodeName) -> Result<(), String> {
     if labels::is_value(name.as_str()) {
         return Ok(());
@@ -88,7 +88,7 @@ fn of_addresses(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(W
         .then(|| (Weight::Warned, format!("the service subnet begins with {wanted}: write that of {name} first too")))
 }
 
-/// What the kubelet takes for `--node-ip`.
+/// Checks whether the kubelet accepts `address` for `--node-ip`.
 fn is_reachable(address: IpAddr) -> bool {
     let is_link_local = match address {
         IpAddr::V4(address) => address.is_link_local(),
@@ -97,7 +97,8 @@ fn is_reachable(address: IpAddr) -> bool {
     !(address.is_loopback() || address.is_unspecified() || address.is_multicast() || is_link_local)
 }
 
-/// Why the endpoint does not stand for all control planes.
+/// Returns a warning if the endpoint points to a single node or a local address instead of all
+/// control-plane nodes.
 fn of_endpoint(spec: &ClusterSpec) -> Option<String> {
     let endpoint: Endpoint = spec.kubernetes.endpoint.parse().ok()?;
     let host = endpoint.host();

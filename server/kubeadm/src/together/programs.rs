@@ -1,4 +1,5 @@
-//! Flags of the control plane's programs against each other, their volumes and the version.
+//! Checks the flags of control-plane components against each other, their volumes and the
+//! Kubernetes version.
 
 use std::path::Path;
 
@@ -12,8 +13,9 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// Flags with which a program does not start, from that minor version on. The versions are those of
-/// the change logs; that 1.33 has none of them was tried.
+/// Removed flags that prevent a component from starting, as (components, first minor version
+/// without the flags, flags). The versions come from the changelogs. It was verified that 1.33 has
+/// none of these flags.
 const REMOVED: [(&[&str], u32, &[&str]); 9] = [
     (&[API_SERVER], 24, &["address", "insecure-bind-address", "insecure-port", "port"]),
     (&[API_SERVER], 25, &["basic-auth-file", "kubelet-https", "service-account-api-audiences"]),
@@ -26,17 +28,17 @@ const REMOVED: [(&[&str], u32, &[&str]); 9] = [
     (&KUBELETS, 27, &["container-runtime"]),
 ];
 
-/// Admission plugins by the first minor version without them.
+/// Removed admission plugins, each with the first minor version without it.
 const REMOVED_PLUGINS: [(&str, u32); 3] =
     [("PodSecurityPolicy", 25), ("SecurityContextDeny", 30), ("PersistentVolumeLabel", 31)];
 
-/// The first minor version without cloud providers of its own.
+/// The first Kubernetes minor version without in-tree cloud providers.
 const NO_CLOUD_PROVIDERS: u32 = 31;
 
-/// The usual port of a kubelet's API.
+/// The default port of the kubelet API.
 const KUBELET_PORT: u16 = 10250;
 
-/// What kubeadm mounts into the API server and the controller manager.
+/// The directories that kubeadm mounts into the API server and the controller manager.
 const MOUNTED: [&str; 6] = [
     DEFAULT_CERTIFICATES_DIR,
     "/etc/ssl/certs",
@@ -92,7 +94,7 @@ fn of_version(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
     }
 }
 
-/// The entries of a flag that takes a list.
+/// Returns the entries of a flag whose value is a comma-separated list.
 fn items<'a>(flags: &'a Flags, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
     flags.get(name).into_iter().flat_map(|list| list.split(',')).map(str::trim)
 }
@@ -149,7 +151,7 @@ fn api_server(fields: &KubeadmFields, found: &mut Findings) {
     }
 }
 
-/// Flags with which the API server starts, and something else fails later.
+/// Warns about API server flags that allow startup but cause failures later.
 fn effects(fields: &KubeadmFields, found: &mut Findings) {
     let flags = Flags::of(fields, API_SERVER);
     let mut warn = |name: &str, is_wrong: &dyn Fn(&str) -> bool, problem: &str| {
@@ -199,7 +201,8 @@ fn effects(fields: &KubeadmFields, found: &mut Findings) {
     );
 }
 
-/// The programs run in containers, and see only the files that are mounted.
+/// Checks volume names, and that each file named by a flag is mounted into its component's
+/// container.
 fn volumes(fields: &KubeadmFields, found: &mut Findings) {
     let of = |program: &str| at(fields, program)["extraVolumes"].as_array().into_iter().flatten();
     for program in [API_SERVER, MANAGER, SCHEDULER] {

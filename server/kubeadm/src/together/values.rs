@@ -1,4 +1,5 @@
-//! Values that kubeadm passes on unread, and that the program behind it refuses or misreads.
+//! Checks values that kubeadm passes through unvalidated and that the target component rejects or
+//! misinterprets.
 
 use muster_cluster::KubeadmFields;
 use serde_json::Value;
@@ -14,7 +15,7 @@ const TLS_VERSIONS: &[&str] = &["VersionTLS12", "VersionTLS13", "VersionTLS10", 
 const PATH_TYPES: &[&str] =
     &["File", "FileOrCreate", "Directory", "DirectoryOrCreate", "Socket", "CharDevice", "BlockDevice"];
 
-/// Fields that take one of a few words. Case matters.
+/// Enum fields and their allowed values, which are case-sensitive.
 const WORDS: [(&str, &[&str]); 7] = [
     ("kubelet.cgroupDriver", DRIVERS),
     ("kubelet.cpuManagerPolicy", &["none", "static"]),
@@ -25,13 +26,13 @@ const WORDS: [(&str, &[&str]); 7] = [
     ("proxy.mode", &["iptables", "ipvs", "nftables", "userspace"]),
 ];
 
-/// How the flags end that take a whole number.
+/// Name suffixes of flags that take an integer.
 const OF_NUMBERS: [&str; 8] =
     ["-maxage", "-maxbackup", "-maxsize", "-bytes", "-inflight", "max-pods", "heartbeat-interval", "election-timeout"];
-/// How those end that take a duration, in the API server, the controller manager and the scheduler.
+/// Name suffixes of API server, controller manager and scheduler flags that take a duration.
 const OF_DURATIONS: [&str; 3] = ["-ttl", "-period", "-duration"];
 
-/// What the kubelet evicts by.
+/// The kubelet's eviction signals.
 const SIGNALS: &[&str] = &[
     "memory.available",
     "allocatableMemory.available",
@@ -93,7 +94,7 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
                 continue;
             }
             "feature-gates" if !value.split(',').all(is_gate) => "it like One=true,Other=false",
-            // etcd has other words.
+            // etcd uses different names for TLS versions.
             "tls-min-version" if program != ETCD && !TLS_VERSIONS.contains(&value) => "VersionTLS12 or VersionTLS13",
             _ if ends(&OF_NUMBERS) && value.parse::<i64>().is_err() => "a whole number, without a unit",
             _ if has_durations && ends(&OF_DURATIONS) && go_duration(value.trim_start_matches('-')).is_none() => {
@@ -105,7 +106,7 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
     }
 }
 
-/// Warns of what a template, a shell or the reader of a guide was meant to fill in.
+/// Warns about unexpanded placeholders from a template, a shell script or a tutorial.
 fn placeholders(path: &str, tree: &Value, found: &mut Findings) {
     match tree {
         Value::Object(map) => map.iter().for_each(|(key, it)| placeholders(&format!("{path}.{key}"), it, found)),

@@ -6,7 +6,7 @@ fn v(text: &str) -> KubernetesVersion {
 }
 
 #[test]
-fn versions_parse_with_and_without_v_and_keep_their_suffix() {
+fn version_parses_with_optional_v_and_keeps_suffix() {
     for (text, printed) in [
         ("v1.36.2", "v1.36.2"),
         ("1.36.0", "v1.36.0"),
@@ -19,7 +19,7 @@ fn versions_parse_with_and_without_v_and_keep_their_suffix() {
 }
 
 #[test]
-fn other_texts_are_no_versions() {
+fn malformed_versions_are_rejected() {
     for text in [
         "",
         "v",
@@ -44,7 +44,7 @@ fn other_texts_are_no_versions() {
 }
 
 #[test]
-fn support_begins_with_1_20_and_warns_of_what_was_not_tried() {
+fn old_versions_are_rejected_and_untested_ones_warn() {
     assert_eq!(KubernetesVersion::parse_supported("v1.19.16"), Err(VersionError::TooOld(v("v1.19.16"))));
     for tried in ["v1.29.0", "v1.33.4", "v1.36.9"] {
         assert_eq!(KubernetesVersion::parse_supported(tried).unwrap().1, None);
@@ -56,7 +56,7 @@ fn support_begins_with_1_20_and_warns_of_what_was_not_tried() {
 }
 
 #[test]
-fn the_configuration_api_follows_the_minor_version() {
+fn config_api_follows_minor_version() {
     for (minors, api) in [(20..=21, ConfigApi::V1Beta2), (22..=30, ConfigApi::V1Beta3), (31..=40, ConfigApi::V1Beta4)] {
         assert_eq!(*minors.start(), api.first_minor());
         for minor in minors {
@@ -66,7 +66,7 @@ fn the_configuration_api_follows_the_minor_version() {
 }
 
 #[test]
-fn pre_releases_come_before_their_release_in_their_own_order() {
+fn pre_releases_sort_before_their_release() {
     let order = ["1.35.9", "1.36.0-alpha.1", "1.36.0-alpha.beta", "1.36.0-rc.2", "1.36.0-rc.10", "1.36.0", "1.36.1"];
     for pair in order.windows(2) {
         assert!(v(pair[0]) < v(pair[1]), "{pair:?}");
@@ -74,25 +74,25 @@ fn pre_releases_come_before_their_release_in_their_own_order() {
 }
 
 #[test]
-fn a_kubelet_newer_than_the_control_plane_is_refused() {
+fn kubelet_newer_than_control_plane_is_rejected() {
     let (control_plane, kubelet) = (v("v1.35.9"), v("v1.36.0"));
     assert_eq!(
         check_skew(&control_plane, &v("v1.35.0"), &kubelet),
         Err(SkewError::KubeletNewer { kubelet, control_plane })
     );
-    // A newer patch is within the policy.
+    // A newer patch version is allowed by the skew policy.
     assert_eq!(check_skew(&v("v1.36.0"), &v("v1.36.2"), &v("v1.36.2")), Ok(None));
 }
 
 #[test]
-fn a_kubelet_may_be_three_minors_older_than_kubeadm() {
+fn kubelet_may_be_three_minors_older_than_kubeadm() {
     assert_eq!(check_skew(&v("v1.36.0"), &v("v1.36.0"), &v("v1.33.0")), Ok(None));
     let (kubeadm, kubelet) = (v("v1.36.0"), v("v1.32.9"));
     assert_eq!(check_skew(&v("v1.36.0"), &kubeadm, &kubelet), Err(SkewError::KubeletTooOld { kubelet, kubeadm }));
 }
 
 #[test]
-fn kubeadm_reaches_back_one_minor_and_is_only_warned_of_newer_clusters() {
+fn kubeadm_allows_one_older_minor_and_warns_on_newer_cluster() {
     assert_eq!(check_skew(&v("v1.35.0"), &v("v1.36.0"), &v("v1.35.0")), Ok(None));
     let (control_plane, kubeadm) = (v("v1.34.0"), v("v1.36.0"));
     assert_eq!(
@@ -107,14 +107,14 @@ fn kubeadm_reaches_back_one_minor_and_is_only_warned_of_newer_clusters() {
 
 proptest! {
     #[test]
-    fn printing_and_parsing_agree(minor in 0u32..100, patch in 0u32..100, pre in proptest::option::of("(alpha|beta|rc)\\.[0-9]")) {
+    fn version_round_trips_through_display(minor in 0u32..100, patch in 0u32..100, pre in proptest::option::of("(alpha|beta|rc)\\.[0-9]")) {
         let pre = pre.map(|pre| format!("-{pre}")).unwrap_or_default();
         let text = format!("v1.{minor}.{patch}{pre}");
         prop_assert_eq!(v(&text).to_string(), text);
     }
 
     #[test]
-    fn the_order_agrees_with_equality(one in "1\\.[0-9]\\.[0-9](-[a-z0-9]{1,3}(\\.[a-z0-9]{1,2})?)?", two in "1\\.[0-9]\\.[0-9](-[a-z0-9]{1,3})?") {
+    fn ordering_is_consistent_with_equality(one in "1\\.[0-9]\\.[0-9](-[a-z0-9]{1,3}(\\.[a-z0-9]{1,2})?)?", two in "1\\.[0-9]\\.[0-9](-[a-z0-9]{1,3})?") {
         let (one, two) = (v(&one), v(&two));
         prop_assert_eq!(one.cmp(&two) == Ordering::Equal, one == two);
         prop_assert_eq!(one.cmp(&two), two.cmp(&one).reverse());
@@ -122,7 +122,7 @@ proptest! {
 }
 
 #[test]
-fn the_versions_that_are_called_tried_are_the_rows_of_the_table() {
+fn tested_versions_match_docs_table() {
     let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/lab.md")).unwrap();
     let rows = page.lines().skip_while(|line| !line.starts_with("| Kubernetes |")).skip(2);
     let passed = rows.take_while(|line| line.starts_with('|')).filter(|row| row.contains("| yes |"));

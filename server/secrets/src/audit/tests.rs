@@ -10,7 +10,7 @@ struct Fleet {
     lines: Vec<String>,
 }
 
-/// Five records and the signed line, of a voter or of another server.
+/// Builds an export of 5 records, signed with a certificate issued for `terms`.
 fn mk_fleet(terms: &LeafTerms) -> Fleet {
     let pki = FleetPki::generate("fleet", NOW_MS).unwrap().pki;
     let (mut previous, mut lines) = (Digest([0; 32]), Vec::new());
@@ -32,7 +32,7 @@ fn check(fleet: &Fleet, lines: &[String]) -> Result<Verified, AuditError> {
 type Edit = fn(&mut Vec<String>);
 
 #[test]
-fn a_line_that_was_edited_deleted_moved_added_or_cut_off_is_found() {
+fn tampered_or_truncated_export_is_detected() {
     let fleet = mk_fleet(&LeafTerms::voter("2", Vec::new()));
     let whole = check(&fleet, &fleet.lines).unwrap();
     assert_eq!((whole.head.last, whole.server.as_str()), (5, "2"));
@@ -61,7 +61,7 @@ fn a_line_that_was_edited_deleted_moved_added_or_cut_off_is_found() {
 }
 
 #[test]
-fn the_last_line_counts_from_a_voter_of_that_fleet_alone() {
+fn signature_must_come_from_voter_of_same_fleet() {
     let other = mk_fleet(&LeafTerms::voter("2", Vec::new()));
     let learner = mk_fleet(&LeafTerms::server("3", Vec::new()));
     let node = mk_fleet(&LeafTerms { votes: true, role: Role::Node, ..LeafTerms::node("4") });

@@ -1,4 +1,4 @@
-//! What a voter seals to an operator's key, and how it is opened.
+//! Encryption and decryption of the archive that a voter produces for a backup.
 //!
 //! Format 2 (2026-12):
 //!
@@ -8,10 +8,10 @@
 //! all chunks' plaintext = count:u32be (epoch:u32be key:32)… length:u64be state audit-log
 //! ```
 //!
-//! A random content key, sealed to the operator's public key (`muster-trust`'s HPKE), encrypts the
-//! chunks with AES-256-GCM. The key is used for this archive only, so the nonce can be a counter. A
-//! chunk's associated data covers the header, the chunk's number and whether it is the last. So
-//! removed, reordered, foreign or truncated chunks are detected.
+//! A random content key encrypts the chunks with AES-256-GCM, and is itself sealed to the backup's
+//! public key with `muster-trust`'s HPKE. The content key is used for only one archive, so the
+//! nonce can be a counter. A chunk's associated data covers the header, the chunk's number and
+//! whether it is the last. Removed, reordered, foreign and truncated chunks are therefore detected.
 
 use std::fmt;
 
@@ -33,23 +33,23 @@ const KEY_BYTES: usize = 32;
 /// Plaintext bytes per chunk: small enough for one message, large enough that the tags are
 /// negligible.
 pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
-/// Longest sealed chunk: the mark, the ciphertext, the tag.
+/// The maximum size of a sealed chunk in bytes: the is-last flag, the ciphertext and the tag.
 pub const SEALED_CHUNK_BYTES_MAX: usize = 1 + CHUNK_BYTES + 16;
-/// Longest header: a few short fields.
+/// The maximum size of an archive header in bytes.
 pub const HEADER_BYTES_MAX: usize = 4096;
-/// Longest archive, like a snapshot's bound.
+/// The maximum size of an archive in bytes, like the limit for a Raft snapshot.
 pub const ARCHIVE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 /// The metadata of a backup, readable without its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
-    /// The fleet it is of.
+    /// The ID of the fleet that was backed up.
     pub fleet: String,
-    /// When it was made, by the fleet's own time, milliseconds since the Unix epoch.
+    /// The creation time according to the fleet's clock, in milliseconds since the Unix epoch.
     pub made_ms: u64,
-    /// The last log entry in it.
+    /// The index of the last Raft log entry in the backup.
     pub index: u64,
-    /// Version of the server that made it.
+    /// The version of the server that created the backup.
     pub version: String,
 }
 
@@ -80,10 +80,11 @@ impl Head {
             .into_bytes()
     }
 
-    /// Reads a header, which tells nothing about the key that it needs.
+    /// Parses the metadata in an archive header. No key is needed.
     ///
     /// # Errors
-    /// [`BackupError::Format`], [`BackupError::NotABackup`].
+    /// Returns [`BackupError::Format`] if the format version is unsupported, or
+    /// [`BackupError::NotABackup`] if the header is malformed.
     pub fn of_header(header: &[u8]) -> Result<Self, BackupError> {
         parse_header(header).map(|(head, _)| head)
     }
@@ -102,7 +103,7 @@ fn parse_header(header: &[u8]) -> Result<(Head, SealedToNode), BackupError> {
     Ok((head, sealed))
 }
 
-/// The key of one archive.
+/// The key that encrypts the chunks of one archive, with the digest of its header.
 struct ContentKey {
     key: LessSafeKey,
     header: [u8; 32],
@@ -126,23 +127,24 @@ impl ContentKey {
     }
 }
 
-/// An archive being sealed: its header, then its chunks in order.
+/// A backup archive being encrypted. It provides a header and iterates over the encrypted chunks.
 pub struct Archive {
     header: Vec<u8>,
     key: ContentKey,
     plain: Zeroizing<Vec<u8>>,
-    /// Bytes of `plain` that are sealed.
+    /// The number of bytes of `plain` that have been encrypted.
     sealed: usize,
     next: u64,
     is_complete: bool,
 }
 
 impl Archive {
-    /// Seals `state` (a snapshot), the data keys of its secrets and the audit log (a line for each
-    /// record) to `public`. Nothing is encrypted before it is asked for.
+    /// Creates an archive sealed to `public`. It contains `state` (a Raft snapshot), the data keys
+    /// for its secrets, and the audit log (one line per record). Chunks are encrypted lazily.
     ///
     /// # Errors
-    /// [`BackupError::Seal`] if the public key is not usable, [`BackupError::TooLarge`].
+    /// Returns [`BackupError::Seal`] if the public key is unusable, or [`BackupError::TooLarge`] if
+    /// the contents exceed the size limit.
     pub fn new<'a>(
         public: &SealingPublicKey,
         head: &Head,
@@ -168,7 +170,7 @@ impl Archive {
         Ok(Self { header, key, plain, sealed: 0, next: 0, is_complete: false })
     }
 
-    /// Comes before the chunks. Nothing in it is secret.
+    /// Returns the archive header, which precedes the chunks and contains no secrets.
     pub fn header(&self) -> &[u8] {
         &self.header
     }
@@ -225,7 +227,7 @@ fn plaintext<'a>(
     Ok(plain)
 }
 
-/// An archive being opened, chunk by chunk.
+/// A decryptor that opens a backup archive chunk by chunk.
 pub struct Opening {
     head: Head,
     key: ContentKey,
@@ -234,10 +236,11 @@ pub struct Opening {
 }
 
 impl Opening {
-    /// Begins with the header.
+    /// Starts decrypting an archive, given its header.
     ///
     /// # Errors
-    /// [`BackupError::Altered`] if it was not sealed to this key, and those of [`Head::of_header`].
+    /// Returns [`BackupError::Altered`] if the archive was not sealed to this key, and the errors
+    /// of [`Head::of_header`].
     pub fn new(private: &SealingPrivateKey, header: &[u8]) -> Result<Self, BackupError> {
         let (head, sealed) = parse_header(header)?;
         let key = sealing::open(private, &head.context(), &sealed).map_err(|_| BackupError::Altered { part: 0 })?;
@@ -245,20 +248,21 @@ impl Opening {
         Ok(Self { head, key, next: 0, is_complete: false })
     }
 
-    /// What the header says.
+    /// Returns the metadata from the archive header.
     pub fn head(&self) -> &Head {
         &self.head
     }
 
-    /// The last chunk was opened: nothing is missing.
+    /// Checks whether the last chunk has been decrypted.
     pub fn is_complete(&self) -> bool {
         self.is_complete
     }
 
-    /// Opens the next chunk.
+    /// Decrypts the next chunk.
     ///
     /// # Errors
-    /// [`BackupError::Altered`] unless it is the one that was sealed after those before it.
+    /// Returns [`BackupError::Altered`] if the chunk was modified, is out of order or belongs to
+    /// another archive.
     pub fn open(&mut self, sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, BackupError> {
         let altered = BackupError::Altered { part: self.next };
         let Some((is_last, ciphertext)) = sealed.split_first().filter(|_| !self.is_complete) else {
@@ -283,39 +287,40 @@ impl fmt::Debug for Opening {
     }
 }
 
-/// How much there is in a backup.
+/// The number of objects in a backup, by kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counts {
-    /// Clusters.
+    /// The number of clusters.
     pub clusters: usize,
-    /// Machines.
+    /// The number of nodes.
     pub nodes: usize,
-    /// Sealed secrets.
+    /// The number of sealed secrets.
     pub secrets: usize,
-    /// Snapshots of etcd that belong to its clusters.
+    /// The number of etcd snapshots that belong to a cluster in the backup.
     pub snapshots: usize,
 }
 
-/// An opened backup.
+/// The decrypted contents of a backup.
 #[derive(Debug)]
 pub struct Contents {
-    /// What its header says.
+    /// The metadata from the archive header.
     pub head: Head,
     /// The fleet's data keys.
     pub keys: Vec<DataKey>,
-    /// The fleet's state, its secrets sealed with those keys.
+    /// The fleet's state. Its secrets are still sealed with the data keys.
     pub state: State,
-    /// The audit log from its first record on, as far as the server that made the backup had it.
+    /// The audit log, from the first record to the last one that the server had at backup time.
     pub audit: Vec<AuditRecord>,
-    /// The snapshots of etcd in its file.
+    /// The etcd snapshots in the backup file.
     pub snapshots: Vec<super::Enclosed>,
 }
 
 impl Contents {
-    /// Parses the joined plaintext of all chunks, and checks that its parts are consistent.
+    /// Parses the concatenated plaintext of all chunks, and checks that its parts are consistent.
     ///
     /// # Errors
-    /// [`BackupError::Contents`].
+    /// Returns [`BackupError::Contents`] if the plaintext is malformed or inconsistent, or if the
+    /// state is from a newer version.
     pub fn parse(head: Head, plain: &[u8]) -> Result<Self, BackupError> {
         let cut = || BackupError::Contents("its keys are cut off".to_owned());
         let (count, mut rest) = plain.split_first_chunk::<4>().ok_or_else(cut)?;
@@ -338,7 +343,7 @@ impl Contents {
         contents.check().map(|()| contents)
     }
 
-    /// The numbers of clusters, nodes, secrets and snapshots.
+    /// Counts the clusters, nodes, secrets and etcd snapshots in the backup.
     pub fn counts(&self) -> Counts {
         let State { clusters, nodes, .. } = &self.state;
         let known = clusters.values().flat_map(|cluster| &cluster.snapshots.kept);

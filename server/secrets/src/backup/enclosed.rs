@@ -1,17 +1,17 @@
-//! Snapshots of etcd in a backup. They can have some GB, so they stand before the rest, and are
-//! never in memory as a whole. A backup without any is of format 4.
+//! The etcd snapshots in a backup file. They can be several GB, so they precede the rest of the
+//! file and are streamed instead of held in memory. A backup without snapshots uses format 4.
 //!
-//! Format 3 (2026-12). All integers big-endian:
+//! Format 3 (2026-12). All integers are big-endian:
 //!
 //! ```text
 //! "MUSTBKUP" 3:u32
 //! (length:u64 snapshot sha256(snapshot))…      encrypted, as the servers store it
 //! 0:u64
-//! a whole file of format 4
+//! a complete file in format 4
 //! ```
 //!
-//! The key and the SHA-256 of each snapshot are in the sealed state. So a snapshot that somebody
-//! has exchanged belongs to no cluster, and is not restored.
+//! The key and the SHA-256 of each snapshot are in the sealed state. A substituted snapshot
+//! therefore matches no cluster and is not restored.
 
 use std::fs::File;
 use std::io::{self, Read, Seek as _, SeekFrom, Write};
@@ -24,10 +24,10 @@ use super::BackupError;
 
 const START: &[u8; 12] = b"MUSTBKUP\0\0\0\x03";
 
-/// A snapshot in a backup's file.
+/// An etcd snapshot inside a backup file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enclosed {
-    /// Its SHA-256.
+    /// The SHA-256 digest of the stored snapshot.
     pub sha256: Digest,
     file: PathBuf,
     at: u64,
@@ -35,10 +35,10 @@ pub struct Enclosed {
 }
 
 impl Enclosed {
-    /// Opens it for reading.
+    /// Returns a reader for the encrypted snapshot.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Returns any I/O error from opening or seeking in the backup file.
     pub fn open(&self) -> io::Result<impl Read + use<>> {
         let mut file = File::open(&self.file)?;
         file.seek(SeekFrom::Start(self.at))?;
@@ -46,7 +46,8 @@ impl Enclosed {
     }
 }
 
-/// Checks the snapshots at the start of `file`, and leaves it at the start of the rest.
+/// Verifies the etcd snapshots at the start of `file`. Returns them along with any bytes already
+/// read from the rest of the backup.
 pub(super) fn read(file: &mut File, path: &Path) -> Result<(Vec<Enclosed>, Vec<u8>), BackupError> {
     let mut start = Vec::new();
     Read::take(&mut *file, START.len() as u64).read_to_end(&mut start)?;
@@ -81,18 +82,18 @@ pub(super) fn read(file: &mut File, path: &Path) -> Result<(Vec<Enclosed>, Vec<u
     }
 }
 
-/// Writes the snapshots of a backup.
+/// A writer for the etcd snapshots of a backup.
 #[derive(Debug, Default)]
 pub(super) struct Enclosing {
-    /// Bytes that were written.
+    /// The number of bytes written.
     pub(super) written: u64,
-    /// Bytes that the present snapshot lacks.
+    /// The number of bytes remaining in the current snapshot.
     left: u64,
     hash: Sha256,
 }
 
 impl Enclosing {
-    /// Begins a snapshot of so many bytes.
+    /// Starts a snapshot of the given length.
     pub(super) fn begin(&mut self, out: &mut impl Write, bytes: u64) -> Result<(), BackupError> {
         if self.left > 0 || bytes == 0 {
             return Err(BackupError::Incomplete);
@@ -115,7 +116,7 @@ impl Enclosing {
         Ok(())
     }
 
-    /// No further snapshot comes.
+    /// Ends the snapshot section.
     pub(super) fn end(&mut self, out: &mut impl Write) -> Result<(), BackupError> {
         match (self.left, self.written) {
             (0, 0) => Ok(()),

@@ -1,15 +1,15 @@
-//! The file of a backup.
+//! The on-disk format of a backup.
 //!
-//! Format 4 (2026-12); [snapshots of etcd](super::enclosed) may stand before it. All integers
+//! Format 4 (2026-12). [etcd snapshots](super::enclosed) may precede it. All integers are
 //! big-endian:
 //!
 //! ```text
 //! "MUSTBKUP" format:u32
-//! length:u32 lock          the public half of its key pair, the private half under the operator's key
+//! length:u32 lock          the backup's public key, and its private key encrypted with the backup key
 //! length:u32 header        of the archive
 //! (length:u32 chunk)…      of the archive
 //! 0:u32
-//! sha256(all before)       tells a bad copy without the key
+//! sha256(all before)       detects corruption without the key
 //! ```
 
 use std::io::Write;
@@ -25,13 +25,13 @@ use super::archive::{ARCHIVE_BYTES_MAX, Contents, HEADER_BYTES_MAX, Head, Openin
 use super::enclosed::{self, Enclosed, Enclosing};
 use super::key::{BackupKey, LOCK_BYTES_MAX, Lock};
 
-/// The number of the format described in the header of this file.
+/// The current backup format number, described in the module documentation.
 pub const FORMAT: u32 = 4;
 const MAGIC: &[u8; 8] = b"MUSTBKUP";
 const DIGEST_BYTES: usize = 32;
 
-/// Writes a backup file. Each part is decrypted once before it is written, to prove that the backup
-/// can be opened. The plaintext is dropped at once.
+/// A writer for backup files. It decrypts each part once before writing it, to prove that the
+/// backup can be opened, and discards the plaintext immediately.
 #[derive(Debug)]
 pub struct Writer<W> {
     out: W,
@@ -44,19 +44,20 @@ pub struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    /// Begins a backup. The key pair is made anew for each backup.
+    /// Starts a backup. `private` must be newly generated for each backup.
     ///
     /// # Errors
-    /// [`BackupError::Seal`].
+    /// Returns [`BackupError::Seal`] if the private key cannot be encrypted.
     pub fn new(out: W, key: &BackupKey, private: SealingPrivateKey) -> Result<Self, BackupError> {
         let (lock, snapshots) = (key.lock(&private)?, Enclosing::default());
         Ok(Self { out, digest: Sha256::new(), private, opening: None, lock, snapshots, bytes: 0 })
     }
 
-    /// Begins a snapshot of etcd with so many bytes.
+    /// Starts an etcd snapshot of the given length.
     ///
     /// # Errors
-    /// If the one before is not whole, or the header has come.
+    /// Returns an error if the previous snapshot is incomplete, or if the archive header was
+    /// already written.
     pub fn snapshot(&mut self, bytes: u64) -> Result<(), BackupError> {
         if self.opening.is_some() {
             return Err(BackupError::Altered { part: 0 });
@@ -64,18 +65,19 @@ impl<W: Write> Writer<W> {
         self.snapshots.begin(&mut self.out, bytes)
     }
 
-    /// The next bytes of that snapshot.
+    /// Writes the next bytes of the current etcd snapshot.
     ///
     /// # Errors
-    /// If they are more than were announced.
+    /// Returns an error if the data exceeds the declared length.
     pub fn snapshot_data(&mut self, data: &[u8]) -> Result<(), BackupError> {
         self.snapshots.data(&mut self.out, data)
     }
 
-    /// The archive's header, which comes after the snapshots.
+    /// Writes the archive header, which follows the etcd snapshots, and returns its metadata.
     ///
     /// # Errors
-    /// If it was not sealed to this backup's key, or it comes twice.
+    /// Returns an error if the archive was not sealed to this backup's key, or if a header was
+    /// already written.
     pub fn header(&mut self, header: &[u8]) -> Result<Head, BackupError> {
         if self.opening.is_some() || header.len() > HEADER_BYTES_MAX {
             return Err(BackupError::Altered { part: 0 });
@@ -90,10 +92,10 @@ impl<W: Write> Writer<W> {
         self.put_part(header).map(|()| head)
     }
 
-    /// The archive's next chunk.
+    /// Writes the next chunk of the archive.
     ///
     /// # Errors
-    /// [`BackupError::Altered`] unless it is the next one.
+    /// Returns [`BackupError::Altered`] if the chunk was modified or is out of order.
     pub fn chunk(&mut self, chunk: &[u8]) -> Result<(), BackupError> {
         let opening = self.opening.as_mut().ok_or(BackupError::Altered { part: 0 })?;
         drop(opening.open(chunk)?);
@@ -103,7 +105,7 @@ impl<W: Write> Writer<W> {
     /// Writes the trailer. Returns the output and the total number of bytes.
     ///
     /// # Errors
-    /// [`BackupError::Incomplete`] if the archive's last chunk has not come.
+    /// Returns [`BackupError::Incomplete`] if the archive's last chunk has not been written.
     pub fn finish(mut self) -> Result<(W, u64), BackupError> {
         if !self.opening.as_ref().is_some_and(Opening::is_complete) {
             return Err(BackupError::Incomplete);
@@ -140,15 +142,16 @@ pub struct BackupFile {
     chunks: Vec<Range<usize>>,
     head: Head,
     snapshots: Vec<Enclosed>,
-    /// The size of the file.
+    /// The size of the file in bytes.
     size: u64,
 }
 
 impl BackupFile {
-    /// Reads the file at `path`.
+    /// Reads the backup file at `path` and verifies its checksum.
     ///
     /// # Errors
-    /// [`BackupError`]: not a backup, cut off, damaged, of a newer version.
+    /// Returns a [`BackupError`] if the file is unreadable, not a backup, truncated, corrupt or in
+    /// an unsupported format.
     pub fn read(path: &Path) -> Result<Self, BackupError> {
         let mut file = std::fs::File::open(path)?;
         let (snapshots, mut bytes) = enclosed::read(&mut file, path)?;
@@ -167,10 +170,10 @@ impl BackupFile {
         }
     }
 
-    /// Reads the bytes of a file without snapshots of etcd.
+    /// Parses the bytes of a backup file that has no etcd snapshots.
     ///
     /// # Errors
-    /// As [`BackupFile::read`].
+    /// Returns the same errors as [`BackupFile::read`].
     pub fn parse(bytes: Vec<u8>) -> Result<Self, BackupError> {
         let parts = parts(&bytes)?;
         let (body, digest) = bytes.split_last_chunk::<DIGEST_BYTES>().ok_or(BackupError::NotABackup)?;
@@ -183,20 +186,21 @@ impl BackupFile {
         Ok(Self { bytes, lock, header: parts.header, chunks: parts.chunks, head, snapshots: Vec::new(), size })
     }
 
-    /// What is known without its key.
+    /// Returns the backup's metadata, which is readable without the key.
     pub fn head(&self) -> &Head {
         &self.head
     }
 
-    /// Its length.
+    /// Returns the size of the file in bytes.
     pub fn bytes(&self) -> u64 {
         self.size
     }
 
-    /// Opens it. With a passphrase it takes a third of a second.
+    /// Decrypts the backup. With a passphrase, key derivation takes about 0.3 s.
     ///
     /// # Errors
-    /// [`BackupError`]: the wrong key, altered, or of contents that this version can't use.
+    /// Returns a [`BackupError`] if the key is wrong, the backup was altered, or this version can't
+    /// use its contents.
     pub fn open(&self, key: &BackupKey) -> Result<Contents, BackupError> {
         let private = key.unlock(&self.lock)?;
         let mut opening = Opening::new(&private, &self.bytes[self.header.clone()])?;
@@ -218,8 +222,8 @@ struct Parts {
     chunks: Vec<Range<usize>>,
 }
 
-/// Locates the parts. A file that ends before its end mark is reported as truncated. Other
-/// corruption of the lengths is left to the checksum.
+/// Locates the parts of a backup file. A file that ends before its end marker is reported as
+/// truncated. Other corruption of the lengths is left to the checksum.
 fn parts(bytes: &[u8]) -> Result<Parts, BackupError> {
     let head = bytes.split_first_chunk::<8>().filter(|(magic, _)| *magic == MAGIC);
     let Some((_, rest)) = head else {

@@ -1,4 +1,4 @@
-//! The operator's key for a backup: a passphrase or a key file. It encrypts the private key of the
+//! The administrator's backup key: a passphrase or a key file. It encrypts the private key of each
 //! backup's own key pair.
 
 use std::fmt;
@@ -15,12 +15,13 @@ use crate::seal::{
 };
 
 const KIND: &str = "backup-key";
-/// The public half, in raw form.
+/// The size of a raw public key in bytes.
 const PUBLIC_BYTES: usize = 32;
-/// Longest lock: far above a private key with its salt, nonce and tag.
+/// The maximum size of a serialized [`Lock`] in bytes. It is well above the size of a private key
+/// with its salt, nonce and tag.
 pub const LOCK_BYTES_MAX: usize = 512;
 
-/// The operator's key. `Debug` shows nothing of it.
+/// The administrator's key for encrypting and decrypting backups. `Debug` output is redacted.
 pub struct BackupKey(SealKey);
 
 impl fmt::Debug for BackupKey {
@@ -30,62 +31,65 @@ impl fmt::Debug for BackupKey {
 }
 
 impl BackupKey {
-    /// The key in a file with 32 bytes or 64 hexadecimal digits that nobody but its owner can read.
+    /// Loads the key from a file that holds 32 bytes or 64 hex digits.
     ///
     /// # Errors
-    /// If it is not there, can be read by others, or is no key.
+    /// Returns an error if the file is missing, is accessible to other users, or does not hold a
+    /// valid key.
     pub fn of_file(path: &Path) -> Result<Self, KeySourceError> {
         load(KeySource::File(path.to_owned()), &mut std::io::empty())
     }
 
-    /// Makes a new key file, mode 0600; an existing one is never touched.
+    /// Generates a key and writes it to a new file with mode 0600. Never overwrites an existing
+    /// file.
     ///
     /// # Errors
-    /// If there is one, or it cannot be written.
+    /// Returns an error if the file already exists or cannot be written.
     pub fn new_file(path: &Path) -> Result<Self, KeySourceError> {
         create_key_file(path).map(Self)
     }
 
-    /// The passphrase in the first line of a file that nobody but its owner can read.
+    /// Loads a passphrase from the first line of a file that only its owner can access.
     ///
     /// # Errors
-    /// If it can't be read or is too short.
+    /// Returns an error if the file can't be read or the passphrase is too short.
     pub fn of_passphrase_file(path: PathBuf) -> Result<Self, KeySourceError> {
         load(KeySource::Passphrase(PassphraseSource::File(path)), &mut std::io::empty())
     }
 
-    /// The passphrase in the first line of standard input.
+    /// Reads a passphrase from the first line of `input`, normally standard input.
     ///
     /// # Errors
-    /// If it can't be read or is too short.
+    /// Returns an error if the input can't be read or the passphrase is too short.
     pub fn of_passphrase_input(input: &mut dyn Read) -> Result<Self, KeySourceError> {
         load(KeySource::Passphrase(PassphraseSource::StandardInput), input)
     }
 
-    /// A passphrase that was typed.
+    /// Creates a key from a passphrase.
     ///
     /// # Errors
-    /// If it is too short.
+    /// Returns an error if the passphrase is too short.
     pub fn of_passphrase(passphrase: Zeroizing<String>) -> Result<Self, SealKeyError> {
         SealKey::from_passphrase(SecretText::from(passphrase)).map(Self)
     }
 
-    /// Encrypts the private key of a backup's key pair. With a passphrase it takes a third of a
-    /// second.
+    /// Encrypts the private key of a backup's key pair. With a passphrase, key derivation takes
+    /// about 0.3 s.
     ///
     /// # Errors
-    /// If the system has no randomness.
+    /// Returns [`BackupError::Seal`] if the random number generator fails.
     pub fn lock(&self, private: &SealingPrivateKey) -> Result<Lock, BackupError> {
         let public = private.public();
         let kept = self.0.keep(KIND, &hex::encode(public.as_bytes()), private.to_bytes().as_slice());
         Ok(Lock { public, private: kept.map_err(|_| BackupError::Seal)? })
     }
 
-    /// The private half that [`BackupKey::lock`] locked. With a passphrase it takes a third of a
-    /// second.
+    /// Decrypts the private key that [`BackupKey::lock`] encrypted. With a passphrase, key
+    /// derivation takes about 0.3 s.
     ///
     /// # Errors
-    /// [`BackupError::WrongKey`], [`BackupError::OtherKind`], [`BackupError::NotABackup`].
+    /// Returns [`BackupError::WrongKey`] or [`BackupError::OtherKind`] if this key does not match,
+    /// and [`BackupError::Altered`] or [`BackupError::NotABackup`] if the lock is corrupt.
     pub fn unlock(&self, lock: &Lock) -> Result<SealingPrivateKey, BackupError> {
         let owner = hex::encode(lock.public.as_bytes());
         let private = self.0.recall(KIND, &owner, &lock.private).map_err(|error| match error {
@@ -102,7 +106,8 @@ fn load(source: KeySource, input: &mut dyn Read) -> Result<BackupKey, KeySourceE
     source.load(&mut Surroundings { environment: &|_| None, input }).map(BackupKey)
 }
 
-/// A backup's public key and encrypted private key, as stored in its file. Nothing in it is secret.
+/// A backup's public key and encrypted private key, as stored in its file. It contains no plaintext
+/// secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lock {
     public: SealingPublicKey,
@@ -110,15 +115,15 @@ pub struct Lock {
 }
 
 impl Lock {
-    /// As it is stored: the public half, then the locked private half.
+    /// Serializes the public key followed by the encrypted private key.
     pub fn to_bytes(&self) -> Vec<u8> {
         [self.public.as_bytes().as_slice(), &self.private].concat()
     }
 
-    /// Reads what [`Lock::to_bytes`] wrote.
+    /// Parses the output of [`Lock::to_bytes`].
     ///
     /// # Errors
-    /// [`BackupError::NotABackup`].
+    /// Returns [`BackupError::NotABackup`] if the bytes do not start with a valid public key.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, BackupError> {
         let (public, private) = bytes.split_at_checked(PUBLIC_BYTES).ok_or(BackupError::NotABackup)?;
         let public = SealingPublicKey::from_bytes(public).map_err(|_| BackupError::NotABackup)?;

@@ -1,4 +1,5 @@
-//! The certificates of a fleet's CAs, used to verify peers. Learners have them too.
+//! The certificates of a fleet's CAs, used to verify peers. Unlike the CA keys, they are also
+//! available on learners.
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
@@ -10,7 +11,7 @@ use rustls_pki_types::CertificateDer;
 use super::certificate;
 use super::error::PkiError;
 
-/// Root and intermediates of one fleet, certificates alone.
+/// The root and intermediate CA certificates of a fleet, without their keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FleetAnchors {
     fleet: String,
@@ -23,7 +24,7 @@ pub struct FleetAnchors {
     former: Option<Arc<FleetAnchors>>,
 }
 
-/// The authorities of a running server's fleet as they are now; cheap to clone.
+/// A shared, updatable handle to the current CA certificates of a running server. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct CurrentAnchors {
     current: Arc<RwLock<Arc<FleetAnchors>>>,
@@ -31,18 +32,18 @@ pub struct CurrentAnchors {
 }
 
 impl CurrentAnchors {
-    /// Begins with these.
+    /// Creates a handle with the given initial anchors.
     pub fn new(anchors: FleetAnchors) -> Self {
         Self { current: Arc::new(RwLock::new(Arc::new(anchors))), updating: Arc::default() }
     }
 
-    /// The current anchors.
+    /// Returns the current anchors.
     pub fn get(&self) -> Arc<FleetAnchors> {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Replaces the anchors with those that `read` returns, if any. Updates run one at a time, so
-    /// an older reading never overwrites a newer one. [`Self::get`] does not wait for `read`.
+    /// Replaces the anchors with those that `read` returns, if any. Updates are serialized, so an
+    /// older result never overwrites a newer one. [`Self::get`] does not wait for `read`.
     pub fn update(&self, read: impl FnOnce() -> Option<FleetAnchors>) {
         let _updating = self.updating.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(anchors) = read() {
@@ -50,15 +51,15 @@ impl CurrentAnchors {
         }
     }
 
-    /// The client verifier for the listener of `role`. It uses the anchors that are current at each
-    /// handshake. For `is_recorded` see [`RoleVerifier::check_with_record`].
+    /// Returns the client certificate verifier for the listener of `role`. It uses the anchors that
+    /// are current at each handshake. For `is_recorded`, see [`RoleVerifier::check_with_record`].
     pub fn caller_verifier(
         &self,
         role: Role,
         is_recorded: impl Fn(&Pin, [&[u8]; 2]) -> bool + Send + Sync + 'static,
     ) -> CallerVerifier {
         let current = self.clone();
-        // Making a verifier parses the intermediates, so it is kept until they change.
+        // Building a verifier parses the intermediates, so cache it until they change.
         let kept = Mutex::new(None::<(Arc<FleetAnchors>, Arc<RoleVerifier>)>);
         CallerVerifier::new(move |leaf, _, now| {
             let (anchors, mut kept) = (current.get(), kept.lock().unwrap_or_else(PoisonError::into_inner));
@@ -72,8 +73,8 @@ impl CurrentAnchors {
         })
     }
 
-    /// The client verifier for calls from other servers, which present their full chain. It uses
-    /// the anchors that are current at each handshake.
+    /// Returns the client certificate verifier for calls from other servers, which present their
+    /// full chain. It uses the anchors that are current at each handshake.
     pub fn server_caller_verifier(&self) -> CallerVerifier {
         let current = self.clone();
         CallerVerifier::new(move |leaf, rest, now| current.get().server_verifier().check(leaf, rest, now))
@@ -81,11 +82,11 @@ impl CurrentAnchors {
 }
 
 impl FleetAnchors {
-    /// The fleet with this root, and with these intermediates by role.
+    /// Creates the anchors from a root certificate and the intermediate for each role.
     ///
     /// # Errors
-    /// If the fleet's id cannot stand in an identity, an intermediate is missing, was not signed by
-    /// the root, or may not be used for its role.
+    /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if an intermediate is
+    /// missing, was not signed by the root, or has the wrong key usage for its role.
     pub fn new(
         fleet: &str,
         root: CertificateDer<'static>,
@@ -100,13 +101,13 @@ impl FleetAnchors {
         Ok(anchors)
     }
 
-    /// Also accepts certificates issued by `former`.
+    /// Adds the previous CAs, so that certificates issued by `former` are also accepted.
     #[must_use]
     pub fn following(self, former: FleetAnchors) -> Self {
         Self { former: Some(Arc::new(former)), ..self }
     }
 
-    /// The previous CAs, while certificates issued by them are still accepted.
+    /// Returns the previous CAs, if certificates issued by them are still accepted.
     pub fn former(&self) -> Option<&FleetAnchors> {
         self.former.as_deref()
     }
@@ -126,17 +127,17 @@ impl FleetAnchors {
         Ok(())
     }
 
-    /// The fleet's id, which stands in every identity.
+    /// Returns the fleet ID, which is part of every SPIFFE ID.
     pub fn fleet(&self) -> &str {
         &self.fleet
     }
 
-    /// The root certificate.
+    /// Returns the root CA certificate.
     pub const fn root(&self) -> &CertificateDer<'static> {
         &self.root
     }
 
-    /// The intermediate that issues to `role`.
+    /// Returns the certificate of the intermediate CA for `role`.
     pub const fn intermediate(&self, role: Role) -> &CertificateDer<'static> {
         match role {
             Role::Server => &self.server,
@@ -145,21 +146,22 @@ impl FleetAnchors {
         }
     }
 
-    /// The pin of the root, which machines get as `muster.ca`.
+    /// Returns the pin of the root CA, which machines receive as `muster.ca`.
     pub const fn pin(&self) -> Pin {
         self.pin
     }
 
-    /// The verifier for client certificates of `role`.
+    /// Returns the verifier for client certificates of `role`.
     ///
     /// # Errors
-    /// If the intermediate cannot be an anchor, which [`FleetAnchors::new`] rules out.
+    /// Returns an error if the intermediate is not a valid trust anchor, which
+    /// [`FleetAnchors::new`] rules out.
     pub fn role_verifier(&self, role: Role) -> Result<RoleVerifier, VerifyError> {
         let former = self.former().map(|former| former.intermediate(role).clone());
         RoleVerifier::new(role, &self.fleet, std::iter::once(self.intermediate(role).clone()).chain(former).collect())
     }
 
-    /// The verifier for the fleet's other servers.
+    /// Returns the verifier for the certificates of the fleet's other servers.
     pub fn server_verifier(&self) -> ServerVerifier {
         let verifier = ServerVerifier::new(Anchor::Root(self.root.clone())).expecting_fleet(&self.fleet);
         match self.former() {

@@ -1,4 +1,5 @@
-//! What every certificate of ours has in common: dates, serial numbers, names.
+//! Helpers shared by all certificates that Muster issues: validity periods, serial numbers and
+//! names.
 
 use muster_trust::NotACertificate;
 use rcgen::{CertificateParams, DistinguishedName, DnType, SerialNumber};
@@ -8,23 +9,25 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::error::PkiError;
 
-/// Certificates are backdated by this much, as kubeadm's are, for machines whose clocks are slow.
+/// The backdating of certificates, in milliseconds. As in kubeadm, it tolerates machines with slow
+/// clocks.
 pub(super) const BACKDATE_MS: u64 = 5 * 60 * 1000;
-/// Ten years of 365 days, as kubeadm's authorities live.
+/// The CA lifetime: 10 years of 365 days, as in kubeadm.
 pub(super) const AUTHORITY_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
 
-/// A CA certificate with less validity left is renewed. No leaf certificate lives longer than this.
+/// The remaining validity below which a CA certificate is renewed. No leaf certificate has a longer
+/// lifetime.
 const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
-/// Whether a CA certificate needs renewal: it is not valid at `now_ms` (it was issued with a wrong
-/// clock, or has expired), or it expires soon.
+/// Checks whether a CA certificate needs renewal: it is not valid at `now_ms` (because it has
+/// expired or was issued with a wrong clock), or it expires soon.
 pub(super) fn is_due(authority: &CertificateDer<'_>, now_ms: u64) -> bool {
     let dates = parse(authority).map(|parsed| dates_ms(&parsed));
     dates.map_or(true, |(from_ms, until_ms)| now_ms < from_ms || until_ms < now_ms.saturating_add(RENEW_BEFORE_MS))
 }
 
-/// Parameters with a subject of `common_name` alone (empty: no subject), the dates, and a random
-/// serial number.
+/// Returns certificate parameters with the given validity and a random serial number. The subject
+/// is `common_name`, or empty if that is empty.
 pub(super) fn params(common_name: &str, not_before_ms: u64, not_after_ms: u64) -> Result<CertificateParams, PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -43,7 +46,7 @@ fn moment(ms: u64) -> Result<OffsetDateTime, PkiError> {
     OffsetDateTime::from_unix_timestamp(seconds).map_err(|_| PkiError::Time { ms })
 }
 
-/// A serial number with 126 random bits. It is always positive and 16 bytes long.
+/// Generates a serial number with 126 random bits. It is always positive and 16 bytes long.
 fn serial() -> Result<SerialNumber, PkiError> {
     let mut bytes = [0; 16];
     aws_lc_rs::rand::fill(&mut bytes).map_err(|_| PkiError::Randomness)?;
@@ -51,25 +54,25 @@ fn serial() -> Result<SerialNumber, PkiError> {
     Ok(SerialNumber::from_slice(&bytes))
 }
 
-/// Last moment of a certificate, milliseconds since 1970.
+/// Returns a certificate's expiry time, in milliseconds since the Unix epoch.
 ///
 /// # Errors
-/// If it can't be read.
+/// Returns [`NotACertificate`] if `der` can't be parsed.
 pub fn not_after_ms(der: &CertificateDer<'_>) -> Result<u64, NotACertificate> {
     Ok(dates_ms(&parse(der)?).1)
 }
 
-/// A PKCS#8 key as PEM.
+/// Encodes a PKCS#8 key as PEM.
 pub fn key_to_pem(key: &crate::seal::SecretBytes) -> zeroize::Zeroizing<String> {
     super::pem::encode("PRIVATE KEY", key.expose())
 }
 
-/// Certificates as one PEM file, in their order.
+/// Encodes certificates as one PEM bundle, preserving their order.
 pub fn certificates_to_pem(chain: &[CertificateDer<'_>]) -> String {
     chain.iter().map(|der| super::pem::encode("CERTIFICATE", der).to_string()).collect()
 }
 
-/// Reads one certificate with nothing after it.
+/// Parses exactly one DER certificate and rejects trailing data.
 pub(super) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'a>, NotACertificate> {
     match X509Certificate::from_der(der.as_ref()) {
         Ok(([], certificate)) => Ok(certificate),
@@ -77,7 +80,7 @@ pub(super) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<X509Certificate<'
     }
 }
 
-/// First and last moment of a certificate, in milliseconds since 1970.
+/// Returns a certificate's `notBefore` and `notAfter`, in milliseconds since the Unix epoch.
 pub(super) fn dates_ms(certificate: &X509Certificate<'_>) -> (u64, u64) {
     let ms = |seconds: i64| u64::try_from(seconds).unwrap_or(0).saturating_mul(1000);
     let validity = certificate.validity();

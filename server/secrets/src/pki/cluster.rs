@@ -1,8 +1,8 @@
-//! The PKI of a Kubernetes cluster, made before any machine of it exists, exactly as kubeadm would
-//! have made it.
+//! Generates the PKI of a Kubernetes cluster ahead of time, with the same contents that kubeadm
+//! would generate.
 //!
-//! kubeadm finds these files, prints "Using existing … certificate authority" and signs its leaves
-//! with them. Since they are known beforehand, so are the discovery pins, and all machines can boot
+//! kubeadm finds these files, prints "Using existing … certificate authority" and signs its leaf
+//! certificates with them. Because the discovery pins are known in advance, all machines can boot
 //! at once.
 
 use std::collections::BTreeMap;
@@ -18,47 +18,49 @@ use super::error::PkiError;
 use super::pem;
 use crate::seal::SecretText;
 
-/// Names of the files, relative to `/etc/kubernetes/pki`.
+/// The names of the PKI files, relative to `/etc/kubernetes/pki`.
 pub mod file {
-    /// Certificate of the cluster's authority; may be a bundle whose first certificate signs.
+    /// The cluster CA certificate. It may be a bundle, in which case the first certificate is the
+    /// signer.
     pub const CA_CRT: &str = "ca.crt";
-    /// Key of the cluster's authority.
+    /// The cluster CA's private key.
     pub const CA_KEY: &str = "ca.key";
-    /// Certificate of the authority for front proxies.
+    /// The front-proxy CA certificate.
     pub const FRONT_PROXY_CA_CRT: &str = "front-proxy-ca.crt";
-    /// Key of the authority for front proxies.
+    /// The front-proxy CA's private key.
     pub const FRONT_PROXY_CA_KEY: &str = "front-proxy-ca.key";
-    /// Certificate of etcd's authority.
+    /// The etcd CA certificate.
     pub const ETCD_CA_CRT: &str = "etcd/ca.crt";
-    /// Key of etcd's authority.
+    /// The etcd CA's private key.
     pub const ETCD_CA_KEY: &str = "etcd/ca.key";
-    /// Certificate by which API servers speak to etcd; shared only where etcd is outside of the
-    /// cluster.
+    /// The API server's client certificate for etcd. It is shared between nodes only with external
+    /// etcd.
     pub const ETCD_CLIENT_CRT: &str = "apiserver-etcd-client.crt";
-    /// Its key.
+    /// The private key of the API server's client certificate for etcd.
     pub const ETCD_CLIENT_KEY: &str = "apiserver-etcd-client.key";
-    /// Key that signs service accounts' tokens.
+    /// The private key that signs service account tokens.
     pub const SA_KEY: &str = "sa.key";
-    /// Key that verifies service accounts' tokens.
+    /// The public key that verifies service account tokens.
     pub const SA_PUB: &str = "sa.pub";
 }
 
-/// The authorities of a cluster.
+/// One of the CAs of a Kubernetes cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Authority {
-    /// Signs API servers, kubelets and administrators.
+    /// The cluster CA, which signs the certificates of API servers, kubelets and administrators.
     Cluster,
-    /// Signs the API server as a client of extension API servers.
+    /// The front-proxy CA, which signs the API server's client certificate for extension API
+    /// servers.
     FrontProxy,
-    /// Signs etcd's members and clients.
+    /// The etcd CA, which signs the certificates of etcd members and clients.
     Etcd,
 }
 
 impl Authority {
-    /// All three, in kubeadm's order.
+    /// All 3 CAs, in kubeadm's order.
     pub const ALL: [Authority; 3] = [Authority::Cluster, Authority::FrontProxy, Authority::Etcd];
 
-    /// Name of the certificate's file.
+    /// Returns the file name of the CA's certificate.
     pub const fn certificate_file(self) -> &'static str {
         match self {
             Authority::Cluster => file::CA_CRT,
@@ -67,7 +69,7 @@ impl Authority {
         }
     }
 
-    /// Name of the key's file.
+    /// Returns the file name of the CA's private key.
     pub const fn key_file(self) -> &'static str {
         match self {
             Authority::Cluster => file::CA_KEY,
@@ -76,7 +78,8 @@ impl Authority {
         }
     }
 
-    /// The subject that kubeadm gives it, which is its DNS name as well (phases/certs/certlist.go).
+    /// Returns the common name that kubeadm gives the CA, which is also its DNS name
+    /// (phases/certs/certlist.go).
     pub const fn common_name(self) -> &'static str {
         match self {
             Authority::Cluster => "kubernetes",
@@ -86,7 +89,7 @@ impl Authority {
     }
 }
 
-/// Makes a key. With RSA-4096 the four keys of a cluster take seconds.
+/// Generates a key pair. With RSA-4096, the 4 keys of a cluster take several seconds.
 fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, rcgen::Error> {
     let rsa = |size| KeyPair::generate_rsa_for(&rcgen::PKCS_RSA_SHA256, size);
     match algorithm {
@@ -97,17 +100,17 @@ fn generate(algorithm: KeyAlgorithm) -> Result<KeyPair, rcgen::Error> {
     }
 }
 
-/// The content of one file.
+/// The content of one PKI file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PkiFile {
-    /// Certificates or a public key, PEM.
+    /// Certificates or a public key, in PEM.
     Public(String),
-    /// A private key, PEM.
+    /// A private key in PEM.
     Secret(SecretText),
 }
 
 impl PkiFile {
-    /// The content, secret or not.
+    /// Returns the PEM text, even if it is a private key.
     pub fn expose(&self) -> &str {
         match self {
             PkiFile::Public(text) => text,
@@ -116,29 +119,29 @@ impl PkiFile {
     }
 }
 
-/// The files of a cluster's PKI that control planes share, by their names under
+/// The PKI files that all control-plane nodes of a cluster share, by their names under
 /// `/etc/kubernetes/pki`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterPki {
-    /// Content by name; the names are those in [`file`].
+    /// The file contents, keyed by the names in [`file`].
     pub files: BTreeMap<&'static str, PkiFile>,
 }
 
 impl ClusterPki {
-    /// Makes all eight files; the authorities live for ten years, as kubeadm's do. See
-    /// [`ClusterPki::generate_for`].
+    /// Generates all 8 shared PKI files, with kubeadm's default CA lifetime of 10 years.
     ///
     /// # Errors
-    /// The same.
+    /// Returns the same errors as [`ClusterPki::generate_for`].
     pub fn generate(algorithm: KeyAlgorithm, now_ms: u64) -> Result<Self, PkiError> {
         Self::generate_for(algorithm, now_ms, AUTHORITY_LIFETIME_MS)
     }
 
-    /// Makes all eight files, with authorities that live for `lifetime_ms`. It occupies a thread,
-    /// for seconds with the longer RSA keys: call it where that is allowed.
+    /// Generates all 8 shared PKI files, with a CA lifetime of `lifetime_ms`. Blocks the thread,
+    /// for several seconds with large RSA keys.
     ///
     /// # Errors
-    /// If the system has no randomness or the time cannot stand in a certificate.
+    /// Returns an error if the random number generator fails or a time is out of range for a
+    /// certificate.
     pub fn generate_for(algorithm: KeyAlgorithm, now_ms: u64, lifetime_ms: u64) -> Result<Self, PkiError> {
         let mut files = BTreeMap::new();
         for authority in Authority::ALL {
@@ -155,11 +158,11 @@ impl ClusterPki {
         Ok(Self { files })
     }
 
-    /// Renews the certificate of a CA that this program generated, with the same key and lifetime.
+    /// Renews the certificate of a CA that Muster generated, with the same key and lifetime.
     /// `present`, `key` and the result are PEM. Returns `None` if no renewal is due at `now_ms`.
     ///
     /// # Errors
-    /// If the two can't be read.
+    /// Returns an error if the certificate or the key can't be parsed.
     pub fn renewed(authority: Authority, present: &str, key: &[u8], now_ms: u64) -> Result<Option<String>, PkiError> {
         let present = CertificateDer::from_pem_slice(present.as_bytes()).map_err(|_| muster_trust::NotACertificate)?;
         if !certificate::is_due(&present, now_ms) {
@@ -173,11 +176,11 @@ impl ClusterPki {
         Ok(Some(pem::encode("CERTIFICATE", &certificate).to_string()))
     }
 
-    /// The discovery pins: one for each certificate of `ca.crt`, in the order of the file. Empty if
-    /// there is none.
+    /// Returns the discovery pin of each certificate in `ca.crt`, in file order. The list is empty
+    /// if that file is absent.
     ///
     /// # Errors
-    /// If the file holds something that is no certificate.
+    /// Returns an error if the file contains an invalid certificate.
     pub fn pins(&self) -> Result<Vec<Pin>, PkiError> {
         let text = self.files.get(file::CA_CRT).map_or("", PkiFile::expose);
         CertificateDer::pem_slice_iter(text.as_bytes())
@@ -192,7 +195,8 @@ fn private(key: &KeyPair) -> PkiFile {
     PkiFile::Secret(pem::encode("PRIVATE KEY", key.serialized_der()).into())
 }
 
-/// As client-go's NewSelfSignedCACert: the same usages, dates, name and DNS name.
+/// Creates a self-signed CA certificate with the same usages, validity, subject and DNS name as
+/// client-go's `NewSelfSignedCACert`.
 fn certify(
     authority: Authority,
     key: &KeyPair,

@@ -1,5 +1,5 @@
-//! Client certificates with which the leader or an operator authenticates to a cluster's API
-//! server. They name one group, last an hour at most, and are never stored.
+//! Client certificates with which the leader or a user authenticates to a cluster's API server.
+//! They name one group, last at most 1 hour, and are never stored.
 
 mod issuer_name;
 
@@ -11,23 +11,25 @@ use super::certificate::{self, BACKDATE_MS};
 use super::error::PkiError;
 use super::request::CertificateRequest;
 
-/// The lifetime of such a certificate. The leader issues a new one before it expires.
+/// The lifetime of the leader's client certificate for a cluster, in milliseconds. The leader
+/// issues a new one before it expires.
 pub const LINK_LIFETIME_MS: u64 = 3600 * 1000;
 
-/// Who is to be certified: the user and the group of Kubernetes.
+/// The Kubernetes user and group to put in a client certificate.
 #[derive(Debug, Clone, Copy)]
 pub struct ClientTerms<'a> {
-    /// Common name: the user.
+    /// The user name, used as the common name (CN).
     pub user: &'a str,
-    /// Organisation: the group.
+    /// The group name, used as the organization (O).
     pub group: &'a str,
 }
 
-/// Makes a P-256 key and certifies it with a cluster's authority. `authority` is `ca.crt`, of which
-/// the first certificate signs; `key` is `ca.key`.
+/// Generates a P-256 key and issues a client certificate for it from a cluster's CA. `authority` is
+/// `ca.crt`, whose first certificate is the signer, and `key` is `ca.key`.
 ///
 /// # Errors
-/// If the two can't be read, do not belong together or are out of date.
+/// Returns an error if the CA certificate and key can't be parsed or do not match, or if the CA is
+/// not valid at `now_ms`.
 pub fn issue_for_link(
     authority: &str,
     key: &[u8],
@@ -40,7 +42,7 @@ pub fn issue_for_link(
 /// Issues a certificate like [`issue_for_link`] that expires at `until_ms`.
 ///
 /// # Errors
-/// As [`issue_for_link`].
+/// Returns the same errors as [`issue_for_link`].
 pub fn issue_until(
     authority: &str,
     key: &[u8],
@@ -54,12 +56,12 @@ pub fn issue_until(
     Ok(TlsIdentity { chain: vec![certificate], key: PrivateKeyDer::Pkcs8(own) })
 }
 
-/// Certifies the key of a request with a cluster's authority, given as `ca.crt` and `ca.key`.
-/// Nothing else is taken from the request. The certificate ends at `until_ms`, or with the
-/// authority if that is earlier.
+/// Issues a client certificate from a cluster's CA, given as `ca.crt` and `ca.key`. Only the public
+/// key is taken from the CSR. The certificate expires at `until_ms`, or with the CA if that is
+/// earlier.
 ///
 /// # Errors
-/// As [`issue_for_link`].
+/// Returns the same errors as [`issue_for_link`].
 pub fn issue_for_request(
     authority: (&str, &[u8]),
     request: &CertificateRequest,
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_is_of_one_group_for_clients_and_for_an_hour() {
+    fn link_certificate_has_one_group_client_usage_and_hour_lifetime() {
         for algorithm in [KeyAlgorithm::EcdsaP256, KeyAlgorithm::Rsa2048] {
             let (ca, key) = mk_pki(algorithm);
             let identity = issue_for_link(&ca, key.as_bytes(), TERMS, NOW_MS).unwrap();
@@ -131,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn no_certificate_outlives_its_authority_and_none_comes_of_a_wrong_key() {
+    fn certificate_never_outlives_ca_and_wrong_key_is_rejected() {
         let (ca, key) = mk_pki(KeyAlgorithm::EcdsaP256);
         let end_ms = NOW_MS + certificate::AUTHORITY_LIFETIME_MS;
         let late = issue_for_link(&ca, key.as_bytes(), TERMS, end_ms - 60_000).unwrap();
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn an_authority_whose_name_has_an_attribute_twice_signs_under_its_whole_name() {
+    fn issuer_name_keeps_repeated_ca_attributes() {
         let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/domain-components");
         let [ca, key] = ["ca.crt", "ca.key"].map(|name| std::fs::read_to_string(folder.join(name)).unwrap());
         let identity = issue_for_link(&ca, key.as_bytes(), TERMS, NOW_MS).unwrap();

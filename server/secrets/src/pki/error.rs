@@ -1,58 +1,58 @@
-//! Why a certificate was not made.
+//! The error type for PKI operations.
 
 use muster_trust::{NotACertificate, Role, SpiffeError};
 
 use super::request::RequestError;
 
-/// Why a certificate was not made, or authorities were not accepted.
+/// An error issuing a certificate or loading a CA.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
-    /// The fleet or the id cannot stand in an identity.
+    /// The fleet ID or the holder's ID is not valid in a SPIFFE ID.
     #[error(transparent)]
     Identity(#[from] SpiffeError),
-    /// The request asks for something that is not granted.
+    /// The certificate request was rejected.
     #[error(transparent)]
     Request(#[from] RequestError),
     /// A name for a serving certificate is neither a DNS name nor an IP address.
     #[error("{name:?} is neither a DNS name nor an IP address")]
     Name {
-        /// The name as given.
+        /// The invalid name.
         name: String,
     },
-    /// Only servers have names besides their identity.
+    /// DNS names or IP addresses were requested for a role other than server.
     #[error("a certificate of a {role} carries no DNS name and no IP address")]
     NamesForRole {
-        /// The role asked for.
+        /// The requested role.
         role: Role,
     },
     /// The lifetime is less than a second.
     #[error("a certificate must live for at least one second")]
     Lifetime,
-    /// A time that no certificate can state.
+    /// A time is out of range for a certificate.
     #[error("the time {ms} ms since 1970 cannot stand in a certificate")]
     Time {
-        /// Milliseconds since 1970.
+        /// The time in milliseconds since the Unix epoch.
         ms: u64,
     },
-    /// The issuing authority cannot sign at this time.
+    /// The issuing CA has expired or is not valid yet.
     #[error("the {role} authority of the fleet has expired or is not valid yet; check this server's clock")]
     AuthorityDates {
-        /// The role whose intermediate authority is meant.
+        /// The role of the intermediate CA.
         role: Role,
     },
-    /// A certificate that was stored cannot be read.
+    /// A stored certificate cannot be parsed.
     #[error(transparent)]
     Unreadable(#[from] NotACertificate),
-    /// Authorities that do not belong together.
+    /// CA certificates or keys are invalid or do not match each other.
     #[error("the fleet's authorities do not fit together: {what}")]
     Mismatch {
-        /// What does not fit.
+        /// A description of the mismatch.
         what: &'static str,
     },
     /// Key generation, signing or encoding failed.
     #[error("cryptography failed: {0}")]
     Crypto(#[from] rcgen::Error),
-    /// The system has no randomness.
+    /// The system's random number generator failed.
     #[error("the system has no randomness")]
     Randomness,
 }

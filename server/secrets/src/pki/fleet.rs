@@ -1,4 +1,4 @@
-//! The fleet's own authorities: one root that machines know by its pin, one intermediate for each
+//! The fleet's own CAs: one root, which machines trust by its pin, and one intermediate for each
 //! role.
 
 use std::fmt;
@@ -20,10 +20,11 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// The authority with this certificate and this P-256 key in PKCS#8 DER.
+    /// Creates a CA from its certificate and its P-256 key in PKCS#8 DER.
     ///
     /// # Errors
-    /// If they do not belong together, or the certificate is no authority's.
+    /// Returns an error if the key is invalid or does not match the certificate, or if the
+    /// certificate is not a CA certificate.
     pub fn from_parts(certificate: CertificateDer<'static>, key: &SecretBytes) -> Result<Self, PkiError> {
         let key = PrivatePkcs8KeyDer::from(key.expose());
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&key, &rcgen::PKCS_ECDSA_P256_SHA256)
@@ -39,12 +40,12 @@ impl Authority {
         Ok(Self { certificate, issuer })
     }
 
-    /// The certificate.
+    /// Returns the CA certificate.
     pub const fn certificate(&self) -> &CertificateDer<'static> {
         &self.certificate
     }
 
-    /// A copy of the key, PKCS#8 DER, to be sealed.
+    /// Returns a copy of the private key in PKCS#8 DER, for sealing.
     pub fn key(&self) -> SecretBytes {
         SecretBytes::from(self.issuer.key().serialized_der())
     }
@@ -59,9 +60,10 @@ impl Authority {
         &self.issuer
     }
 
-    /// First and last moment, milliseconds since 1970.
+    /// Returns the certificate's `notBefore` and `notAfter`, in milliseconds since the Unix epoch.
     pub(super) fn dates_ms(&self) -> (u64, u64) {
-        // Cannot fail: it was parsed on construction. The fallback is never valid.
+        // Cannot fail, because the certificate was parsed on construction. The fallback period is
+        // never valid.
         certificate::parse(&self.certificate).map_or((0, 0), |parsed| certificate::dates_ms(&parsed))
     }
 }
@@ -72,30 +74,30 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// A newly generated fleet. The root's key is kept separate because it is only needed to rotate
-/// intermediates: seal it, then drop it.
+/// The newly generated CAs of a fleet. The root key is separate because it is only needed to rotate
+/// intermediates. Seal it, then drop it.
 #[derive(Debug)]
 pub struct NewFleet {
-    /// What a running server holds.
+    /// The CAs that a running server holds, without the root key.
     pub pki: FleetPki,
-    /// The root's key, PKCS#8 DER.
+    /// The root CA's private key in PKCS#8 DER.
     pub root_key: SecretBytes,
 }
 
-/// What is stored of a fleet's authorities.
+/// A fleet's root certificate and intermediate CAs, as they are stored.
 #[derive(Debug)]
 pub struct FleetParts {
     /// The root certificate.
     pub root: CertificateDer<'static>,
-    /// Issues to servers.
+    /// The intermediate CA for server certificates.
     pub server: Authority,
-    /// Issues to nodes.
+    /// The intermediate CA for node certificates.
     pub node: Authority,
-    /// Issues to operators.
+    /// The intermediate CA for user certificates.
     pub operator: Authority,
 }
 
-/// The authorities of one fleet, ready to issue.
+/// The CAs of a fleet, with the intermediate keys needed to issue certificates.
 #[derive(Debug)]
 pub struct FleetPki {
     fleet: String,
@@ -106,7 +108,7 @@ pub struct FleetPki {
 /// The CAs that will replace a fleet's current ones.
 #[derive(Debug)]
 pub struct Successor {
-    /// The new ones, root and intermediates, with keys of their own.
+    /// The new root and intermediates, with new keys.
     pub fleet: NewFleet,
     /// Cross-signed certificates: the new server intermediate and the new root's key, both signed
     /// by the old root. Servers present them, followed by the old root, so that clients that know
@@ -115,10 +117,11 @@ pub struct Successor {
 }
 
 impl FleetPki {
-    /// Makes root and intermediates, ten years each.
+    /// Generates a root CA and its intermediates, each valid for 10 years.
     ///
     /// # Errors
-    /// If the fleet's id cannot stand in an identity, or the system has no randomness.
+    /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if the random number
+    /// generator fails.
     pub fn generate(fleet: &str, now_ms: u64) -> Result<NewFleet, PkiError> {
         // Reject an invalid fleet id before generating any keys.
         SpiffeId::new(fleet, Role::Server, "x")?;
@@ -130,14 +133,15 @@ impl FleetPki {
     /// that root. Certificates from the old intermediates do not belong to this fleet.
     ///
     /// # Errors
-    /// If the fleet's id cannot stand in an identity, or the system has no randomness.
+    /// Returns an error if the fleet ID is not valid in a SPIFFE ID, or if the random number
+    /// generator fails.
     pub fn below(root: &Authority, fleet: &str, now_ms: u64) -> Result<Self, PkiError> {
         SpiffeId::new(fleet, Role::Server, "x")?;
         Self::with_keys(root, fleet, |_| mk_key(), now_ms)
     }
 
-    /// Whether any CA certificate needs renewal: it is not valid at `now_ms`, or would expire
-    /// before a certificate issued now.
+    /// Checks whether any CA certificate needs renewal: it is not valid at `now_ms`, or would
+    /// expire before a certificate issued now.
     pub fn is_due(&self, now_ms: u64) -> bool {
         let parts = &self.parts;
         let certificates =
@@ -145,21 +149,23 @@ impl FleetPki {
         certificates.into_iter().any(|der| certificate::is_due(der, now_ms))
     }
 
-    /// Reissues the CA certificates for ten years. The keys stay the same, so the fleet's pin and
+    /// Reissues the CA certificates for 10 years. The keys stay the same, so the fleet's pin and
     /// all issued certificates remain valid.
     ///
     /// # Errors
-    /// If `root_key` is not the root's, or the system has no randomness.
+    /// Returns an error if `root_key` does not match the root certificate, or if the random number
+    /// generator fails.
     pub fn renewed(&self, root_key: &SecretBytes, now_ms: u64) -> Result<Self, PkiError> {
         let root = Authority::from_parts(self.parts.root.clone(), root_key)?;
         let renewed = Self::with_keys(&root, &self.fleet, |role| self.authority(role).copy_key(), now_ms)?;
         Ok(renewed.with_crossing(self.crossing.clone()))
     }
 
-    /// Makes the authorities that are to follow these.
+    /// Generates new CAs to replace these in a rotation, cross-signed by the current root.
     ///
     /// # Errors
-    /// If `root_key` is not the root's, or the system has no randomness.
+    /// Returns an error if `root_key` does not match the root certificate, or if the random number
+    /// generator fails.
     pub fn successor(&self, root_key: &SecretBytes, now_ms: u64) -> Result<Successor, PkiError> {
         let old = Authority::from_parts(self.parts.root.clone(), root_key)?;
         let fleet = Self::generate(&self.fleet, now_ms)?;
@@ -177,7 +183,7 @@ impl FleetPki {
         Self { crossing, ..self }
     }
 
-    /// The rest of the chain that holders of `role` present after their leaf.
+    /// Returns the certificates that holders of `role` present after their leaf certificate.
     pub fn above(&self, role: Role) -> Vec<CertificateDer<'static>> {
         let crossing = self.crossing.iter().filter(|_| role == Role::Server);
         [self.authority(role).certificate(), self.root()].into_iter().chain(crossing).cloned().collect()
@@ -198,36 +204,37 @@ impl FleetPki {
         Ok(Self { fleet: fleet.to_owned(), parts, crossing: Vec::new() })
     }
 
-    /// The fleet with these authorities, as they were stored.
+    /// Loads a fleet's CAs from their stored parts.
     ///
     /// # Errors
-    /// If an intermediate was not signed by the root or may not be used for its role.
+    /// Returns an error if an intermediate was not signed by the root or has the wrong key usage
+    /// for its role.
     pub fn from_parts(fleet: &str, parts: FleetParts) -> Result<Self, PkiError> {
         let pki = Self { fleet: fleet.to_owned(), parts, crossing: Vec::new() };
         pki.anchors()?;
         Ok(pki)
     }
 
-    /// The public half.
+    /// Returns the CA certificates without their keys.
     ///
     /// # Errors
-    /// If the authorities do not fit together, which [`FleetPki::from_parts`] rules out.
+    /// Returns an error if the CAs are inconsistent, which [`FleetPki::from_parts`] rules out.
     pub fn anchors(&self) -> Result<FleetAnchors, PkiError> {
         let of = |role| Some(self.authority(role).certificate().clone());
         FleetAnchors::new(&self.fleet, self.parts.root.clone(), of)
     }
 
-    /// The fleet's id, which stands in every identity.
+    /// Returns the fleet ID, which is part of every SPIFFE ID.
     pub fn fleet(&self) -> &str {
         &self.fleet
     }
 
-    /// The root certificate.
+    /// Returns the root CA certificate.
     pub const fn root(&self) -> &CertificateDer<'static> {
         &self.parts.root
     }
 
-    /// The intermediate that issues to `role`.
+    /// Returns the intermediate CA for `role`.
     pub const fn authority(&self, role: Role) -> &Authority {
         match role {
             Role::Server => &self.parts.server,
@@ -256,7 +263,8 @@ fn mk_intermediate(root: &Authority, role: Role, key: KeyPair, now_ms: u64) -> R
     Ok(Authority { certificate, issuer: Issuer::new(params, key) })
 }
 
-/// Ten years, but not beyond `until_ms`.
+/// Returns the parameters of a CA certificate that is valid for 10 years, but not beyond
+/// `until_ms`. `below` is its path length constraint.
 fn authority_params(name: &str, below: u8, now_ms: u64, until_ms: u64) -> Result<rcgen::CertificateParams, PkiError> {
     let not_after_ms = now_ms.saturating_add(AUTHORITY_LIFETIME_MS).min(until_ms);
     let mut params = certificate::params(name, now_ms.saturating_sub(BACKDATE_MS), not_after_ms)?;

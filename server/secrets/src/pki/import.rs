@@ -1,7 +1,7 @@
 //! Imports the PKI of an existing cluster.
 //!
-//! Everything is checked before anything is kept, and all problems are reported together. Each file
-//! is written again from its parsed PEM blocks, so unchecked text is never kept.
+//! All files are validated before any is kept, and all problems are reported together. Each file is
+//! re-encoded from its parsed PEM blocks, so unvalidated text is never kept.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,13 +23,13 @@ pub use report::{
     AuthorityReport, CertificateReport, EXPIRES_SOON_MS, FileProblem, ImportError, ImportReport, KeyReport, Problem,
 };
 
-/// No file of a kubeadm PKI is longer than a few kilobytes.
+/// The maximum size of a PKI file in bytes. Real kubeadm files are only a few kilobytes.
 const FILE_BYTES_MAX: usize = 64 * 1024;
-/// A rotation needs two certificates in a bundle, a chain of authorities a few.
+/// The maximum number of certificates in a bundle. A rotation needs 2, and a CA chain a few more.
 const BUNDLE_CERTIFICATES_MAX: usize = 16;
 
-/// Files that kubeadm makes for one machine. They are not taken over: each control plane gets its
-/// own.
+/// Per-node files that kubeadm generates. They are not imported, because each control-plane node
+/// gets its own.
 const MACHINE_FILES: [&str; 14] = [
     "apiserver.crt",
     "apiserver.key",
@@ -57,21 +57,21 @@ const SHARED_FILES: [&str; 8] = [
     file::SA_PUB,
 ];
 
-/// A PKI that was taken over.
+/// The result of a successful PKI import.
 #[derive(Debug)]
 pub struct Imported {
-    /// The files.
+    /// The imported files.
     pub pki: ClusterPki,
-    /// What an operator should know about them.
+    /// A summary of the imported, missing and ignored files.
     pub report: ImportReport,
 }
 
-/// Checks the files of a kubeadm PKI directory, by their names relative to it. Only `ca.crt` is
-/// needed to add workers; what else is missing is reported. A certificate without its key is an
-/// external authority.
+/// Validates and imports the files of a kubeadm PKI directory, keyed by relative path. Only
+/// `ca.crt` is required, which is enough to add workers; other missing files are listed in the
+/// report. A CA certificate without its key is treated as an external CA.
 ///
 /// # Errors
-/// Everything that is wrong with any file that would be kept.
+/// Returns an [`ImportError`] with all problems in the files that would be imported.
 pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported, ImportError> {
     let mut reading = Reading { files, now_ms, kept: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
     let authorities = Authority::ALL.into_iter().filter_map(|authority| reading.authority(authority)).collect();
@@ -157,8 +157,8 @@ impl Reading<'_> {
         Ok(())
     }
 
-    /// Without the key of etcd's CA, etcd is external. All control planes then share one client
-    /// certificate, which is imported too.
+    /// Imports the etcd client certificate if etcd is external, which is assumed if the etcd CA has
+    /// no key. All control-plane nodes then share that certificate.
     fn etcd_client(&mut self) -> Result<(), FileProblem> {
         let is_elsewhere = self.kept.contains_key(file::ETCD_CA_CRT) && !self.kept.contains_key(file::ETCD_CA_KEY);
         let pair = self.files.get(file::ETCD_CLIENT_CRT).zip(self.files.get(file::ETCD_CLIENT_KEY));
@@ -200,7 +200,7 @@ impl Reading<'_> {
     }
 }
 
-/// The certificates of one file. kubeadm signs with the key of the first.
+/// The certificates of one CA file. kubeadm signs with the key of the first.
 #[derive(Default)]
 struct Bundle {
     signing_key: Vec<u8>,
@@ -219,7 +219,7 @@ impl fmt::Debug for ParsedKey {
     }
 }
 
-/// Names the file that has a problem.
+/// Returns a closure that attaches a file name to a problem.
 fn of(file: &'static str) -> impl Fn(Problem) -> FileProblem {
     move |problem| FileProblem { file, problem }
 }
@@ -250,8 +250,8 @@ fn check_authority(certificate: &X509Certificate<'_>, now_ms: u64) -> Result<(),
     if !certificate.is_ca() {
         return Err(Problem::NotAnAuthority);
     }
-    // Without the extension nothing is restricted (RFC 5280, 4.2.1.3); `openssl req -x509` leaves
-    // it out.
+    // Without the extension, usage is unrestricted (RFC 5280, 4.2.1.3). `openssl req -x509` omits
+    // it.
     let usage = certificate.key_usage().map_err(|_| Problem::NotACertificate)?;
     if usage.is_some_and(|usage| !usage.value.key_cert_sign()) {
         return Err(Problem::MayNotSign);

@@ -1,4 +1,4 @@
-//! Issuing certificates to servers, nodes and operators.
+//! Issues certificates to servers, nodes and users.
 
 use std::net::IpAddr;
 
@@ -13,48 +13,52 @@ use super::request::CertificateRequest;
 use crate::seal::SecretBytes;
 
 const HOUR_MS: u64 = 3600 * 1000;
-/// How long a node's certificate lives: a day, renewed at two thirds.
+/// The lifetime of a node certificate in milliseconds: 1 day. It is renewed after two thirds of
+/// that time.
 pub const NODE_LIFETIME_MS: u64 = 24 * HOUR_MS;
-/// How long a server's certificate lives: a day, renewed by the server itself at two thirds.
-/// Clients that do not know of a server's removal trust it for at most this long.
+/// The lifetime of a server certificate in milliseconds: 1 day. The server renews it after two
+/// thirds of that time. Clients that are unaware of a server's removal trust it for at most this
+/// long.
 pub const SERVER_LIFETIME_MS: u64 = 24 * HOUR_MS;
-/// How long the certificate of the first operator lives, which is made on the server's own machine:
-/// a year.
+/// The lifetime of the first user's certificate in milliseconds: 1 year. That certificate is issued
+/// on the server's own machine.
 pub const OPERATOR_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
 
-/// What a certificate is to say.
+/// The parameters of a leaf certificate to be issued by a fleet CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeafTerms {
-    /// The role; it decides which authority signs and for what the certificate may be used.
+    /// The holder's role, which determines the issuing CA and the extended key usages.
     pub role: Role,
-    /// The holder's id.
+    /// The holder's ID.
     pub id: String,
-    /// DNS names and IP addresses, of servers only.
+    /// The DNS names and IP addresses to include. Only server certificates may have them.
     pub names: Vec<String>,
-    /// Whether the certificate marks its server as a voter. Servers whose log does not show the
+    /// Whether the certificate marks its server as a voter. Servers whose log does not contain the
     /// promotion yet then accept it as one.
     pub votes: bool,
-    /// How long it lives from now on, in milliseconds; it never outlives its authority.
+    /// The lifetime from the time of issue, in milliseconds. It is capped at the expiry of the
+    /// issuing CA.
     pub lifetime_ms: u64,
 }
 
 impl LeafTerms {
-    /// A node's certificate for a day.
+    /// Returns the parameters for a node certificate that is valid for 1 day.
     pub fn node(id: &str) -> Self {
         Self { role: Role::Node, id: id.to_owned(), names: Vec::new(), votes: false, lifetime_ms: NODE_LIFETIME_MS }
     }
 
-    /// A server's certificate for a day.
+    /// Returns the parameters for a non-voting server's certificate that is valid for 1 day.
     pub fn server(id: &str, names: Vec<String>) -> Self {
         Self { role: Role::Server, id: id.to_owned(), names, votes: false, lifetime_ms: SERVER_LIFETIME_MS }
     }
 
-    /// The same for a server that votes, or is about to.
+    /// Returns the parameters for the certificate of a server that is a voter or is being promoted
+    /// to one. It is valid for 1 day.
     pub fn voter(id: &str, names: Vec<String>) -> Self {
         Self { votes: true, ..Self::server(id, names) }
     }
 
-    /// An operator's certificate for a year.
+    /// Returns the parameters for a user certificate that is valid for 1 year.
     pub fn operator(id: &str) -> Self {
         Self {
             role: Role::Operator,
@@ -66,28 +70,28 @@ impl LeafTerms {
     }
 }
 
-/// An issued certificate.
+/// An issued certificate with its chain and validity period.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certified {
-    /// The certificate, its intermediate, the fleet root.
+    /// The certificate chain: the leaf, its intermediate CA and the fleet root.
     pub chain: Vec<CertificateDer<'static>>,
-    /// First moment, milliseconds since 1970.
+    /// The start of the validity period, in milliseconds since the Unix epoch.
     pub not_before_ms: u64,
-    /// Last moment, milliseconds since 1970.
+    /// The end of the validity period, in milliseconds since the Unix epoch.
     pub not_after_ms: u64,
 }
 
-/// An issued certificate together with the key that was made for it here.
+/// An issued certificate together with its newly generated private key.
 #[derive(Debug, Clone)]
 pub struct NewIdentity {
-    /// The certificate.
+    /// The certificate and its chain.
     pub certified: Certified,
-    /// Its P-256 key, PKCS#8 DER.
+    /// The P-256 private key in PKCS#8 DER.
     pub key: SecretBytes,
 }
 
 impl NewIdentity {
-    /// The chain and key in the form that TLS connections use.
+    /// Converts the chain and key to a TLS identity.
     pub fn to_tls(&self) -> TlsIdentity {
         let key = PrivatePkcs8KeyDer::from(self.key.expose().to_vec());
         TlsIdentity { chain: self.certified.chain.clone(), key: PrivateKeyDer::Pkcs8(key) }
@@ -95,21 +99,21 @@ impl NewIdentity {
 }
 
 impl FleetPki {
-    /// Certifies the key of a request.
+    /// Issues a certificate for the public key in a CSR.
     ///
     /// # Errors
-    /// If the request names another identity than the terms do, the terms cannot be met, or the
-    /// authority is out of date.
+    /// Returns an error if the CSR names a different identity than `terms`, if `terms` is invalid,
+    /// or if the CA is not valid at `now_ms`.
     pub fn certify(&self, request: &CertificateRequest, terms: &LeafTerms, now_ms: u64) -> Result<Certified, PkiError> {
         let identity = SpiffeId::new(self.fleet(), terms.role, &terms.id)?;
         request.check_names(&identity)?;
         self.sign(request.public_key(), &identity, terms, now_ms)
     }
 
-    /// Makes a P-256 key and certifies it.
+    /// Generates a P-256 key and issues a certificate for it.
     ///
     /// # Errors
-    /// As [`FleetPki::certify`].
+    /// Returns the same errors as [`FleetPki::certify`].
     pub fn issue(&self, terms: &LeafTerms, now_ms: u64) -> Result<NewIdentity, PkiError> {
         let identity = SpiffeId::new(self.fleet(), terms.role, &terms.id)?;
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
@@ -133,7 +137,7 @@ impl FleetPki {
             return Err(PkiError::AuthorityDates { role: terms.role });
         }
         let not_after_ms = now_ms.saturating_add(terms.lifetime_ms).min(authority_until_ms);
-        // Whole seconds, because that is what the certificate will say.
+        // Round down to seconds to match the dates in the certificate.
         let not_before_ms = now_ms.saturating_sub(BACKDATE_MS).max(authority_from_ms) / 1000 * 1000;
         let not_after_ms = not_after_ms / 1000 * 1000;
         let mut params = certificate::params(identity.id(), not_before_ms, not_after_ms)?;
@@ -148,8 +152,8 @@ fn fill(params: &mut CertificateParams, identity: &SpiffeId, terms: &LeafTerms) 
     if terms.role != Role::Server && !terms.names.is_empty() {
         return Err(PkiError::NamesForRole { role: terms.role });
     }
-    // A common name holds 64 characters at most (RFC 5280, ub-common-name); a longer id stands in
-    // the URI name alone.
+    // A common name holds at most 64 characters (RFC 5280, ub-common-name), so a longer ID appears
+    // only in the URI SAN.
     if identity.id().len() > 64 {
         params.distinguished_name = rcgen::DistinguishedName::new();
     }
@@ -168,7 +172,8 @@ fn fill(params: &mut CertificateParams, identity: &SpiffeId, terms: &LeafTerms) 
     Ok(())
 }
 
-/// What certificates of a role may be used for. Servers also call each other.
+/// Returns the extended key usages for a role. Servers also need client authentication, because
+/// they call each other.
 pub(super) fn usages(role: Role) -> Vec<ExtendedKeyUsagePurpose> {
     match role {
         Role::Server => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],

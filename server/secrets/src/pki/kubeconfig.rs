@@ -1,8 +1,9 @@
 //! The kubeconfig of an imported cluster: one server, its CA and one user, all inline.
 //!
-//! A fleet server must not run commands from a kubeconfig (`exec`), read files that it names, or be
-//! redirected by it. Such fields are refused by name. The stored kubeconfig is rendered from the
-//! parsed fields, so other contexts and other users' credentials are never kept.
+//! A fleet server must not run commands from a kubeconfig (`exec`), read files that it references,
+//! or be redirected by it. Such fields are rejected with an error that names them. The stored
+//! kubeconfig is rendered from the parsed fields, so other contexts and other users' credentials
+//! are never kept.
 
 use std::fmt;
 
@@ -19,25 +20,25 @@ mod document;
 
 use document::{Cluster, Document, User};
 
-/// Longest kubeconfig that is read, bytes: one with a few dozen contexts.
+/// The maximum size of a kubeconfig in bytes, enough for a few dozen contexts.
 pub const BYTES_MAX: usize = 256 * 1024;
-/// Port of a server that names none: that of https.
+/// The default HTTPS port, used if the server URL has none.
 const HTTPS: u16 = 443;
-/// How `apiVersion` begins in base64.
+/// The start of `apiVersion` in base64, used to detect a base64-encoded kubeconfig.
 const IN_BASE64: &str = "YXBpVmVyc2lv";
 /// Advice for a kubeconfig that refers to files.
 const FLATTEN: &str = "give what `kubectl config view --raw --minify --flatten` prints, which has it inline";
-/// Advice for credentials that work only on the operator's machine.
+/// Advice for credentials that work only on the user's machine.
 const OWN: &str = "give Muster a client certificate or a token of its own, inline: /etc/kubernetes/admin.conf of a control plane has one";
-/// What `kubectl config view` prints in place of keys, certificates and tokens.
+/// The placeholders that `kubectl config view` prints instead of keys, certificates and tokens.
 const LEFT_OUT: [&str; 2] = ["DATA+OMITTED", "REDACTED"];
 
-/// One server and one user of a cluster.
+/// A validated kubeconfig with one API server, its CA and one user's credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Kubeconfig {
-    /// host:port of the API server; an IPv6 address in brackets.
+    /// The API server's `host:port`, with an IPv6 address in brackets.
     pub server: String,
-    /// The authorities that its certificate may come from, PEM.
+    /// The CA certificates that verify the API server, in PEM.
     pub authority: String,
     /// The credentials of the user.
     pub login: Login,
@@ -48,9 +49,9 @@ pub struct Kubeconfig {
 pub enum Login {
     /// A client certificate.
     Certificate {
-        /// The certificate and what lies between it and the authority, PEM.
+        /// The client certificate followed by any intermediates, in PEM.
         chain: String,
-        /// Its key, PEM.
+        /// The client's private key in PEM.
         key: SecretText,
     },
     /// A bearer token.
@@ -66,29 +67,29 @@ impl fmt::Debug for Login {
     }
 }
 
-/// Why a kubeconfig is refused. Never contains a value that may be secret.
+/// An error parsing or validating a kubeconfig. It never contains a value that may be secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KubeconfigError {
-    /// It can't be read.
+    /// The input cannot be parsed as a kubeconfig.
     #[error("it is no kubeconfig: {0}")]
     Unreadable(String),
-    /// It asks for what a server must not do.
+    /// The kubeconfig uses a field that a fleet server must not honour, such as `exec`.
     #[error("{field} is refused: {fix}")]
     Refused {
-        /// Name of the field, as it stands in the file.
+        /// The name of the field in the kubeconfig.
         field: &'static str,
-        /// What to do about it, as a sentence.
+        /// The suggested fix.
         fix: String,
     },
-    /// Something that is needed is not there.
+    /// A required entry is missing or ambiguous.
     #[error("{0}")]
     Missing(String),
-    /// What is there can't be used.
+    /// A field has an invalid value.
     #[error("{field} {problem}")]
     Unusable {
         /// Name of the field.
         field: &'static str,
-        /// What is wrong with it.
+        /// A description of the problem.
         problem: String,
     },
 }
@@ -98,11 +99,11 @@ fn unusable(field: &'static str, problem: impl Into<String>) -> KubeconfigError 
 }
 
 impl Kubeconfig {
-    /// Reads the current context of a kubeconfig. Dates are not looked at: see
+    /// Parses the current context of a kubeconfig. Certificate expiry is not checked: see
     /// [`Self::not_after_ms`].
     ///
     /// # Errors
-    /// What is wrong, missing or refused.
+    /// Returns a [`KubeconfigError`] for the first invalid, missing or forbidden field.
     pub fn parse(text: &str) -> Result<Self, KubeconfigError> {
         if text.len() > BYTES_MAX {
             return Err(KubeconfigError::Unreadable(format!("it is longer than {BYTES_MAX} bytes")));
@@ -141,7 +142,7 @@ impl Kubeconfig {
         Ok(Self { server: server(cluster)?, authority: authority(cluster)?, login: login(user)? })
     }
 
-    /// Common name of the client certificate; empty for a token.
+    /// Returns the common name of the client certificate, or an empty string for token credentials.
     #[must_use]
     pub fn user(&self) -> String {
         let Some(leaf) = self.leaf() else { return String::new() };
@@ -150,16 +151,17 @@ impl Kubeconfig {
         name.unwrap_or_default().to_owned()
     }
 
-    /// Last moment of the client certificate, milliseconds since 1970; `None` for a token.
+    /// Returns the client certificate's expiry time in milliseconds since the Unix epoch, or `None`
+    /// for token credentials.
     #[must_use]
     pub fn not_after_ms(&self) -> Option<u64> {
         certificate::not_after_ms(&self.leaf()?).ok()
     }
 
-    /// Refuses a client certificate that has run out.
+    /// Checks that the client certificate has not expired.
     ///
     /// # Errors
-    /// If it has run out, with the days since then.
+    /// Returns an error with the number of days since the certificate expired.
     pub fn check_dates(&self, now_ms: u64) -> Result<(), KubeconfigError> {
         match self.not_after_ms() {
             Some(end_ms) if end_ms <= now_ms => {
@@ -175,7 +177,7 @@ impl Kubeconfig {
         }
     }
 
-    /// Whether all of its CA certificates are in the PEM `bundle`.
+    /// Checks whether all of the kubeconfig's CA certificates are in the PEM `bundle`.
     #[must_use]
     pub fn is_of(&self, bundle: &str) -> bool {
         let known: Vec<_> = certificates(bundle);
@@ -251,7 +253,8 @@ fn refuse_of_user(user: &User) -> Result<(), KubeconfigError> {
     ])
 }
 
-/// host:port of an https address with nothing behind it.
+/// Returns the `host:port` of the server URL, which must use HTTPS and have no path, query or
+/// userinfo.
 fn server(cluster: &Cluster) -> Result<String, KubeconfigError> {
     let wrong = |problem: &str| unusable("server", problem);
     let text = cluster.server.as_deref().unwrap_or_default();

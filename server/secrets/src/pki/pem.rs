@@ -1,10 +1,10 @@
-//! Writing PEM as Go and OpenSSL do: 64 characters a line, LF.
+//! PEM encoding that matches Go and OpenSSL: 64 characters per line, with LF line endings.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use zeroize::Zeroizing;
 
-/// One PEM block.
+/// Encodes DER bytes as one PEM block.
 pub(super) fn encode(label: &str, der: &[u8]) -> Zeroizing<String> {
     let body = Zeroizing::new(STANDARD.encode(der));
     let lines = body.len().div_ceil(64);

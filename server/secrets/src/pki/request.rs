@@ -9,11 +9,10 @@ use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::oid_registry::OID_X509_COMMON_NAME;
 use x509_parser::prelude::{FromDer, X509Extension};
 
-/// A P-256 request without anything in it has about 200 bytes.
+/// The maximum size of a CSR in bytes. A minimal P-256 request is about 200 bytes.
 const REQUEST_BYTES_MAX: usize = 4096;
 
-/// A certificate request whose signature, key and contents were checked. It asks for nothing but an
-/// identity.
+/// A CSR whose signature, key and contents have been validated. It requests at most an identity.
 #[derive(Debug, Clone)]
 pub struct CertificateRequest {
     spki_der: Vec<u8>,
@@ -23,11 +22,12 @@ pub struct CertificateRequest {
 }
 
 impl CertificateRequest {
-    /// Reads a PKCS#10 request in DER.
+    /// Parses and validates a PKCS#10 request in DER.
     ///
     /// # Errors
-    /// Unless it is one request of at most 4 KiB, signed with its own P-256 key, that asks for no
-    /// extension but one URI name, has no other attribute, and no subject but one common name.
+    /// Returns a [`RequestError`] unless the input is a single request of at most 4 KiB, signed
+    /// with its own P-256 key. The request may contain one common name and one URI SAN, but no
+    /// other subject fields, extensions or attributes.
     pub fn parse(der: &[u8]) -> Result<Self, RequestError> {
         if der.len() > REQUEST_BYTES_MAX {
             return Err(RequestError::TooLong);
@@ -47,12 +47,12 @@ impl CertificateRequest {
         })
     }
 
-    /// The key that the request proves, as DER SubjectPublicKeyInfo.
+    /// Returns the request's public key as a DER SubjectPublicKeyInfo.
     pub fn spki_der(&self) -> &[u8] {
         &self.spki_der
     }
 
-    /// The fingerprint of that key, as it is shown to whoever approves.
+    /// Returns the fingerprint of the request's public key, as shown to the approver.
     pub fn pin(&self) -> Pin {
         Pin::of_spki(&self.spki_der)
     }
@@ -61,18 +61,20 @@ impl CertificateRequest {
         &self.public_key
     }
 
-    /// Checks that the request names nobody: a machine that enrols has no id to name yet.
+    /// Checks that the request has no common name or URI SAN, because an enrolling machine has no
+    /// ID yet.
     ///
     /// # Errors
-    /// [`RequestError::EarlyName`].
+    /// Returns [`RequestError::EarlyName`] if it has either.
     pub fn check_nameless(&self) -> Result<(), RequestError> {
         if self.common_name.is_none() && self.identity.is_none() { Ok(()) } else { Err(RequestError::EarlyName) }
     }
 
-    /// Checks that the request names nobody, or the holder of `identity` and no one else.
+    /// Checks that any name in the request matches `identity`.
     ///
     /// # Errors
-    /// If its subject is not the id, or its URI name is not the identity.
+    /// Returns an error if the common name differs from the ID, or the URI SAN differs from the
+    /// SPIFFE ID.
     pub fn check_names(&self, identity: &SpiffeId) -> Result<(), RequestError> {
         if self.common_name.as_deref().is_some_and(|name| name != identity.id()) {
             return Err(RequestError::OtherSubject { id: identity.id().to_owned() });
@@ -109,7 +111,7 @@ fn identity(request: &X509CertificationRequest<'_>) -> Result<Option<String>, Re
     match extensions.as_slice() {
         [] => Ok(None),
         [one] => only_uri(one).map(Some),
-        // Report a specific problem if there is one, for a clearer refusal.
+        // Prefer a specific error if there is one.
         several => match several.iter().map(only_uri).find_map(Result::err) {
             Some(error) => Err(error),
             None => Err(RequestError::Names),
@@ -128,52 +130,52 @@ fn only_uri(extension: &X509Extension<'_>) -> Result<String, RequestError> {
     }
 }
 
-/// Why a request was refused.
+/// The reason why a certificate request was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// Longer than any honest request.
+    /// The request exceeds 4 KiB.
     #[error("the certificate request is longer than 4096 bytes")]
     TooLong,
-    /// Not one PKCS#10 request.
+    /// The input is not exactly one PKCS#10 request.
     #[error("not one certificate request in DER")]
     Unreadable,
-    /// Another kind of key.
+    /// The key is not an uncompressed P-256 key.
     #[error("the key in the certificate request must be a P-256 key with an uncompressed point")]
     Key,
-    /// The requester does not hold the key.
+    /// The signature is invalid, so possession of the key is not proven.
     #[error("the certificate request is not signed with its own key")]
     Signature,
-    /// A subject of more than a common name.
+    /// The subject contains something other than a single common name.
     #[error("the subject of the certificate request must be empty, or one common name that is the id")]
     Subject,
-    /// The common name of somebody else.
+    /// The common name is not the requester's ID.
     #[error("the subject of the certificate request must be empty or {id}")]
     OtherSubject {
-        /// The id that would be certified.
+        /// The expected ID.
         id: String,
     },
     /// The request names an identity, but the machine has none yet.
     #[error("a machine that enrols has no id yet; the certificate request must name nobody")]
     EarlyName,
-    /// An attribute other than one request for extensions.
+    /// The request has an attribute other than a single extension request.
     #[error("the certificate request carries an attribute that is not granted; leave all attributes out")]
     Attribute,
-    /// It asks to be a certificate authority.
+    /// The request is for a CA certificate.
     #[error("the certificate request asks for a certificate authority")]
     Authority,
-    /// It asks for an extension.
+    /// The request contains a forbidden extension.
     #[error("the certificate request asks for the extension {oid}, which is not granted; leave all extensions out")]
     Extension {
-        /// The object identifier, dotted.
+        /// The extension's OID in dotted notation.
         oid: String,
     },
-    /// It asks for other names than one URI.
+    /// The request has SANs other than a single URI.
     #[error("the certificate request may name nothing but its own identity, as one URI")]
     Names,
-    /// It names somebody else.
+    /// The URI SAN is not the requester's identity.
     #[error("the certificate request may name no identity but {identity}")]
     OtherIdentity {
-        /// The identity that would be certified.
+        /// The expected SPIFFE ID.
         identity: String,
     },
 }

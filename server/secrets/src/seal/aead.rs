@@ -8,19 +8,19 @@ use zeroize::Zeroizing;
 
 pub(super) const KEY_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
-/// What sealing adds: nonce and tag.
+/// The bytes that sealing adds: the nonce and the tag.
 pub(super) const OVERHEAD_BYTES: usize = NONCE_LEN + TAG_BYTES;
 
 pub(super) type Key = Zeroizing<[u8; KEY_BYTES]>;
 
-/// The system has no randomness, or the library refused; nothing was sealed.
+/// An opaque error from the random number generator or the cipher.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Failed;
 
-/// Nonce, ciphertext and tag.
+/// Encrypts `plaintext` and returns the nonce, ciphertext and tag, concatenated.
 pub(super) fn seal(key: &Key, aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, Failed> {
     let nonce: [u8; NONCE_LEN] = random()?;
-    // Room for the tag from the start: growing would leave a copy of the plaintext behind.
+    // Reserve space for the tag, so that a reallocation cannot leave a plaintext copy behind.
     let mut buffer = Zeroizing::new(Vec::with_capacity(plaintext.len() + TAG_BYTES));
     buffer.extend_from_slice(plaintext);
     cipher(key)?
@@ -51,8 +51,8 @@ pub(super) fn random<const N: usize>() -> Result<[u8; N], Failed> {
     Ok(bytes)
 }
 
-/// Associated data: a domain, then fields, each with its length before it, so that no two lists of
-/// fields give the same bytes.
+/// A builder for associated data: a domain followed by length-prefixed fields, so that different
+/// field lists never encode to the same bytes.
 pub(crate) struct AssociatedData(Vec<u8>);
 
 impl AssociatedData {
@@ -65,7 +65,7 @@ impl AssociatedData {
     }
 
     pub(crate) fn bytes(mut self, field: &[u8]) -> Self {
-        // usize has at most 64 bits wherever this runs.
+        // usize has at most 64 bits on all supported targets.
         self.0.extend_from_slice(&(field.len() as u64).to_be_bytes());
         self.0.extend_from_slice(field);
         self

@@ -1,5 +1,5 @@
-//! Data keys: one for each epoch of the fleet, the same on every voter, and at rest only under the
-//! server's own key.
+//! Data keys. The fleet has one per epoch, shared by all voters. At rest, each voter stores them
+//! encrypted with its own key.
 
 use std::fmt;
 
@@ -20,17 +20,17 @@ pub struct DataKey {
 }
 
 impl DataKey {
-    /// A new random key for `epoch`.
+    /// Generates a random key for `epoch`.
     ///
     /// # Errors
-    /// If the system has no randomness.
+    /// Returns [`SealError::Randomness`] if the random number generator fails.
     pub fn generate(epoch: u32) -> Result<Self, SealError> {
         let key = Zeroizing::new(aead::random().map_err(|_| SealError::Randomness)?);
         Ok(Self { epoch, key })
     }
 
-    /// The key of `epoch` with these 32 bytes, as [`DataKey::expose`] gave them; nothing if there
-    /// are not 32.
+    /// Creates the key of `epoch` from the output of [`DataKey::expose`]. Returns `None` unless
+    /// `bytes` is 32 bytes long.
     pub fn from_bytes(epoch: u32, bytes: &[u8]) -> Option<Self> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         if bytes.len() != KEY_BYTES {
@@ -40,12 +40,12 @@ impl DataKey {
         Some(Self { epoch, key })
     }
 
-    /// The epoch.
+    /// Returns the key's epoch.
     pub const fn epoch(&self) -> u32 {
         self.epoch
     }
 
-    /// The key itself, for a backup that is sealed to an operator's key.
+    /// Returns the raw key bytes, for inclusion in an encrypted backup.
     pub fn expose(&self) -> &[u8] {
         self.key.as_slice()
     }
@@ -54,22 +54,22 @@ impl DataKey {
         &self.key
     }
 
-    /// Encrypts this key under a server's own key. With a passphrase it occupies a thread for a
-    /// third of a second.
+    /// Encrypts this key with a server's seal key. With a passphrase, key derivation blocks the
+    /// thread for about 0.3 s.
     ///
     /// # Errors
-    /// If the system has no randomness.
+    /// Returns [`SealError::Randomness`] if the random number generator fails.
     pub fn wrap(&self, seal_key: &SealKey, context: &WrapContext<'_>) -> Result<WrappedDataKey, SealError> {
         let aad = |header: &[u8]| associated_data(context, self.epoch, header);
         Ok(WrappedDataKey { bytes: wrapping::wrap(seal_key, aad, self.key.as_slice())? })
     }
 
-    /// Decrypts what [`DataKey::wrap`] made for the same server, fleet and epoch. With a passphrase
-    /// it occupies a thread for a third of a second the first time.
+    /// Decrypts the output of [`DataKey::wrap`] for the same server, fleet and epoch. With a
+    /// passphrase, the first call blocks the thread for about 0.3 s.
     ///
     /// # Errors
-    /// [`UnwrapError::WrongKey`] if the server's key is another one; the record is as it was, and
-    /// the right key opens it.
+    /// Returns [`UnwrapError::WrongKey`] if `seal_key` is not the key that wrapped it, or another
+    /// [`UnwrapError`] if the key kind, context or data does not match.
     pub fn unwrap(
         seal_key: &SealKey,
         context: &WrapContext<'_>,
@@ -90,16 +90,16 @@ impl fmt::Debug for DataKey {
 /// The fleet and server that a wrapped key is bound to. It cannot be unwrapped for any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WrapContext<'a> {
-    /// The fleet's id.
+    /// The fleet ID.
     pub fleet: &'a str,
-    /// The server's id.
+    /// The server ID.
     pub server: &'a str,
 }
 
-/// A data key under a server's own key. Nothing in it is secret.
+/// A data key encrypted with a server's seal key. It contains no plaintext secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WrappedDataKey {
-    /// As it is stored.
+    /// The encrypted key in its storage format.
     pub bytes: Vec<u8>,
 }
 
@@ -112,23 +112,23 @@ fn associated_data(context: &WrapContext<'_>, epoch: u32, header: &[u8]) -> Vec<
         .into_bytes()
 }
 
-/// Why a data key was not unwrapped. Nothing was changed in any case.
+/// An error unwrapping a data key. The stored key is never modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnwrapError {
-    /// The server was given another key than the one its data keys are wrapped with.
+    /// The seal key is not the one that wrapped the data key.
     #[error(
         "this is not the seal key that this server's data keys are wrapped with; bring the right one, nothing was changed"
     )]
     WrongKey,
-    /// A passphrase where a key file was used, or the other way round.
+    /// A passphrase was given for data wrapped with a key file, or vice versa.
     #[error(
         "this server's data keys are wrapped with the other kind of seal key (passphrase or key file); bring the right one, nothing was changed"
     )]
     OtherKind,
-    /// The key is right, the record is not.
+    /// The wrapped key is corrupt, or belongs to another fleet, server or epoch.
     #[error("the wrapped data key is damaged, or belongs to another fleet, server or epoch")]
     Altered,
-    /// Not a record of a known form.
+    /// The wrapped key has an unknown format.
     #[error("the wrapped data key has a form that this version does not know")]
     Format,
 }

@@ -1,4 +1,4 @@
-//! Giving a data key to another voter, once an operator has approved it.
+//! Transfers a data key to another voter that an administrator has approved.
 
 use muster_trust::sealing::{self, SealedToNode, SealingPrivateKey, SealingPublicKey};
 
@@ -8,18 +8,19 @@ use super::sealer::SealError;
 
 const DOMAIN: &str = "muster/data-key-handover/v1";
 
-/// Seals `key` to the server that `to` names and whose public key an operator approved.
+/// Encrypts a data key for the server `to`, using the public key that an administrator approved.
 ///
 /// # Errors
-/// If that key is not usable.
+/// Returns [`SealError::PublicKey`] if the public key is unusable.
 pub fn hand_over(key: &DataKey, to: &WrapContext<'_>, public: &SealingPublicKey) -> Result<SealedToNode, SealError> {
     sealing::seal_to(public, &context(to, key.epoch()), key.key().as_slice()).map_err(|_| SealError::PublicKey)
 }
 
-/// Opens what [`hand_over`] made for this server.
+/// Decrypts a data key that [`hand_over`] encrypted for this server.
 ///
 /// # Errors
-/// [`UnwrapError::Altered`] if it was made for another server, fleet or epoch, or was altered.
+/// Returns [`UnwrapError::Altered`] if it was encrypted for another server, fleet or epoch, or was
+/// modified.
 pub fn receive(
     sealed: &SealedToNode,
     own: &WrapContext<'_>,
@@ -42,7 +43,7 @@ mod tests {
     const TO: WrapContext<'_> = WrapContext { fleet: "f", server: "2" };
 
     #[test]
-    fn a_voter_opens_what_another_voter_sealed_after_the_key_was_handed_over() {
+    fn transferred_data_key_decrypts_senders_secrets() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
         let sealed = hand_over(&key, &TO, &private.public()).unwrap();
@@ -54,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn another_server_fleet_epoch_or_key_receives_nothing() {
+    fn transfer_is_bound_to_server_fleet_epoch_and_key() {
         let key = DataKey::generate(3).unwrap();
         let private = SealingPrivateKey::generate().unwrap();
         let sealed = hand_over(&key, &TO, &private.public()).unwrap();

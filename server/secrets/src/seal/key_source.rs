@@ -1,4 +1,4 @@
-//! Where a server's seal key comes from.
+//! Loads a server's seal key from a file, a systemd credential or a passphrase.
 
 use std::fmt;
 use std::fs::{File, Metadata};
@@ -15,31 +15,31 @@ use super::secret::SecretText;
 /// Maximum size of a key file or passphrase, in bytes.
 const SOURCE_BYTES_MAX: usize = 4096;
 
-/// Where a server's seal key comes from.
+/// The source of a server's seal key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeySource {
-    /// A file with 32 bytes or 64 hexadecimal digits, which nobody but its owner can read.
+    /// A file with 32 bytes or 64 hex digits, accessible only to its owner.
     File(PathBuf),
-    /// A systemd credential (`LoadCredential=`, `LoadCredentialEncrypted=`) with the same content,
-    /// or `SetCredential=`.
+    /// A systemd credential (`LoadCredential=`, `LoadCredentialEncrypted=` or `SetCredential=`)
+    /// with 32 bytes or 64 hex digits.
     Credential {
-        /// `$CREDENTIALS_DIRECTORY`.
+        /// The value of `$CREDENTIALS_DIRECTORY`.
         directory: PathBuf,
-        /// Its name.
+        /// The credential's name.
         name: String,
     },
     /// A passphrase, from which the key is derived.
     Passphrase(PassphraseSource),
 }
 
-/// Where a passphrase comes from.
+/// The source of a passphrase.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PassphraseSource {
-    /// The first line of a file which nobody but its owner can read.
+    /// The first line of a file that is accessible only to its owner.
     File(PathBuf),
     /// An environment variable.
     Environment {
-        /// Its name.
+        /// The variable's name.
         variable: String,
     },
     /// The first line of standard input.
@@ -49,7 +49,7 @@ pub enum PassphraseSource {
 /// The process's environment and standard input, passed in so that only the composition root
 /// accesses them.
 pub struct Surroundings<'a> {
-    /// Looks an environment variable up.
+    /// A function that looks up an environment variable.
     pub environment: &'a dyn Fn(&str) -> Option<String>,
     /// Standard input.
     pub input: &'a mut dyn Read,
@@ -62,10 +62,11 @@ impl fmt::Debug for Surroundings<'_> {
 }
 
 impl KeySource {
-    /// Reads the key.
+    /// Loads the seal key from this source.
     ///
     /// # Errors
-    /// If it is not there, can be read by others, or is no key.
+    /// Returns an error if the source is missing, is accessible to other users, or does not hold a
+    /// valid key.
     pub fn load(&self, surroundings: &mut Surroundings<'_>) -> Result<SealKey, KeySourceError> {
         match self {
             KeySource::File(path) => key_of(path, &read_private(path)?),
@@ -107,11 +108,11 @@ impl PassphraseSource {
     }
 }
 
-/// Makes a new key and writes it to `path`, mode 0600, durably and as a whole; an existing file is
-/// never touched.
+/// Generates a key and writes it to `path` atomically and durably, with mode 0600. Never overwrites
+/// an existing file.
 ///
 /// # Errors
-/// [`KeySourceError::Exists`] if there is one; otherwise if it cannot be written.
+/// Returns [`KeySourceError::Exists`] if the file exists, or another error if it cannot be written.
 pub fn create_key_file(path: &Path) -> Result<SealKey, KeySourceError> {
     let key: Zeroizing<[u8; KEY_BYTES]> = Zeroizing::new(aead::random().map_err(|_| KeySourceError::Randomness)?);
     let text = Zeroizing::new(format!("{}\n", Zeroizing::new(hex::encode(key.as_slice())).as_str()));
@@ -124,7 +125,7 @@ pub fn create_key_file(path: &Path) -> Result<SealKey, KeySourceError> {
 
 fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    // Written aside (mode 0600), then given its name in one step that fails if the name is taken.
+    // Write a temporary file (mode 0600), then rename it atomically, failing if the target exists.
     let mut file = tempfile::NamedTempFile::new_in(parent)?;
     file.write_all(bytes)?;
     file.as_file().sync_all()?;
@@ -183,77 +184,77 @@ fn unreadable(path: &Path, error: &io::Error) -> KeySourceError {
     KeySourceError::Unreadable { path: path.to_owned(), cause: error.to_string() }
 }
 
-/// Why there is no seal key. No variant holds any of its content.
+/// An error loading or creating a seal key. No variant contains key material.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeySourceError {
-    /// It cannot be read.
+    /// The source cannot be read.
     #[error("{}: {cause}", path.display())]
     Unreadable {
-        /// The file of the key or passphrase.
+        /// The path of the key or passphrase file.
         path: PathBuf,
-        /// The system's own words.
+        /// The I/O error message.
         cause: String,
     },
-    /// Not a regular file.
+    /// The path is not a regular file.
     #[error("{}: not a regular file", path.display())]
     NotAFile {
-        /// The file of the key or passphrase.
+        /// The path of the key or passphrase file.
         path: PathBuf,
     },
-    /// Group or others may read or write it.
+    /// The file is accessible to its group or to others.
     #[error("{}: mode {mode:04o} lets others at the key; run `chmod 0600` on it", path.display())]
     ReadableByOthers {
-        /// The file of the key or passphrase.
+        /// The path of the key or passphrase file.
         path: PathBuf,
-        /// Its mode.
+        /// The file's permission bits.
         mode: u32,
     },
-    /// It belongs to another user.
+    /// The file is owned by neither the current user nor root.
     #[error("{}: belongs to user {uid}, neither to this user nor to root", path.display())]
     OwnedByAnother {
-        /// The file of the key or passphrase.
+        /// The path of the key or passphrase file.
         path: PathBuf,
-        /// Its owner.
+        /// The UID of the file's owner.
         uid: u32,
     },
-    /// A credential's name that is a path.
+    /// The systemd credential name is not a plain file name.
     #[error("the name of a systemd credential is a plain file name")]
     CredentialName,
-    /// The variable is not there.
+    /// The environment variable is not set.
     #[error("the environment variable {variable} is not set")]
     NotSet {
-        /// Its name.
+        /// The variable's name.
         variable: String,
     },
-    /// A passphrase that is no text.
+    /// The passphrase is not valid UTF-8.
     #[error("{what}: the passphrase is not UTF-8 text")]
     NotText {
-        /// The file, variable or input that it was read from.
+        /// The file, variable or input that the passphrase was read from.
         what: String,
     },
-    /// What was read is no key.
+    /// The source does not hold a valid key or passphrase.
     #[error("{what}: {cause}")]
     Key {
-        /// The file, variable or input that it was read from.
+        /// The file, variable or input that the key was read from.
         what: String,
-        /// What is wrong with the key.
+        /// The reason why the key is invalid.
         cause: SealKeyError,
     },
-    /// There is a key file already.
+    /// The key file already exists.
     #[error("{}: exists already and was not touched", path.display())]
     Exists {
-        /// The file that was to be made.
+        /// The path of the existing file.
         path: PathBuf,
     },
     /// A key file cannot be written.
     #[error("{}: cannot write the new key: {cause}", path.display())]
     Unwritable {
-        /// The file that was to be made.
+        /// The path of the file that could not be created.
         path: PathBuf,
-        /// The system's own words.
+        /// The I/O error message.
         cause: String,
     },
-    /// The system has no randomness.
+    /// The system's random number generator failed.
     #[error("the system has no randomness")]
     Randomness,
 }

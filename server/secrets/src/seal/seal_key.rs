@@ -1,5 +1,5 @@
-//! The key of one server, under which it keeps the fleet's data keys: 32 bytes, or derived from a
-//! passphrase.
+//! A server's seal key, which encrypts the fleet's data keys at rest. It is either 32 raw bytes or
+//! derived from a passphrase.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -12,35 +12,36 @@ use zeroize::Zeroizing;
 use super::aead::{self, KEY_BYTES, Key};
 use super::secret::SecretText;
 
-/// Shortest passphrase. PBKDF2 slows guessing down, it does not make short ones strong.
+/// The minimum passphrase length in characters. PBKDF2 slows down guessing, but does not make short
+/// passphrases strong.
 pub const PASSPHRASE_CHARACTERS_MIN: usize = 16;
 
-/// OWASP's figure for PBKDF2-HMAC-SHA256 (Password Storage Cheat Sheet, 2023); about a third of a
-/// second.
+/// The PBKDF2-HMAC-SHA256 iteration count that OWASP recommends (Password Storage Cheat Sheet,
+/// 2023). It takes about 0.3 s.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("600,000 is not zero");
-/// A stored record may ask for this many at most: half a minute.
+/// The maximum iteration count accepted from a stored record. It takes about 30 s.
 const ITERATIONS_MAX: u32 = 60_000_000;
 const SALT_BYTES: usize = 16;
 pub(super) const KEY_ID_BYTES: usize = 8;
 
-/// The key of one server. `Debug` shows nothing of it.
+/// The key with which a server encrypts its data keys at rest. `Debug` output is redacted.
 pub struct SealKey(Kind);
 
 enum Kind {
     Bytes(Key),
     Passphrase {
         passphrase: SecretText,
-        /// The last derivation, because each takes a third of a second and all records of one
-        /// server share a salt.
+        /// The most recently derived key. It is cached because a derivation takes about 0.3 s and
+        /// all records of one server share a salt.
         last: Mutex<Option<(Derivation, Key)>>,
     },
 }
 
 impl SealKey {
-    /// The key with these 32 bytes.
+    /// Creates a seal key from 32 raw bytes.
     ///
     /// # Errors
-    /// [`SealKeyError::Length`] if there are not 32.
+    /// Returns [`SealKeyError::Length`] if `bytes` has a different length.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, SealKeyError> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         if bytes.len() != KEY_BYTES {
@@ -50,10 +51,11 @@ impl SealKey {
         Ok(Self(Kind::Bytes(key)))
     }
 
-    /// A key derived from a passphrase. The salt and the cost are stored with what is wrapped.
+    /// Creates a seal key that is derived from a passphrase. The salt and iteration count are
+    /// stored with each wrapped record.
     ///
     /// # Errors
-    /// [`SealKeyError::ShortPassphrase`].
+    /// Returns [`SealKeyError::ShortPassphrase`] if the passphrase has fewer than 16 characters.
     pub fn from_passphrase(passphrase: SecretText) -> Result<Self, SealKeyError> {
         let characters = passphrase.expose().chars().count();
         if characters < PASSPHRASE_CHARACTERS_MIN {
@@ -62,8 +64,8 @@ impl SealKey {
         Ok(Self(Kind::Passphrase { passphrase, last: Mutex::new(None) }))
     }
 
-    /// How the next record's key is derived: as the last one's was, so that opening all of them
-    /// costs one derivation.
+    /// Returns the derivation parameters for a new record. The most recent ones are reused, so that
+    /// opening all records needs only one derivation.
     pub(super) fn derivation(&self) -> Result<Derivation, aead::Failed> {
         match &self.0 {
             Kind::Bytes(_) => Ok(Derivation::None),
@@ -74,12 +76,13 @@ impl SealKey {
         }
     }
 
-    /// The wrapping key, or nothing if the record was made from the other kind of key.
+    /// Derives the wrapping key. Returns `None` if the record was wrapped with the other kind of
+    /// key (passphrase or raw bytes).
     pub(super) fn derive(&self, derivation: Derivation) -> Option<Key> {
         match (&self.0, derivation) {
             (Kind::Bytes(key), Derivation::None) => Some(key.clone()),
             (Kind::Passphrase { passphrase, last }, Derivation::Pbkdf2 { iterations, salt }) => {
-                // Held while deriving, so that two callers at once do not derive twice.
+                // Hold the lock while deriving, so that concurrent callers do not derive twice.
                 let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
                 if let Some((_, key)) = last.as_ref().filter(|(known, _)| *known == derivation) {
                     return Some(key.clone());
@@ -101,8 +104,8 @@ impl fmt::Debug for SealKey {
     }
 }
 
-/// A short id of the key, to tell a wrong key from a damaged record. It reveals nothing about a
-/// random key, and helps to guess a passphrase no more than the ciphertext does.
+/// Returns a short key ID, used to distinguish a wrong key from a corrupt record. It reveals
+/// nothing about a random key, and helps to guess a passphrase no more than the ciphertext does.
 pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
     let tag = hmac::sign(&key, b"muster/seal-key-id/v1");
@@ -111,7 +114,7 @@ pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     id
 }
 
-/// How the wrapping key comes from the server's key; stored with each record.
+/// The parameters for deriving the wrapping key from a seal key. They are stored with each record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Derivation {
     None,
@@ -130,7 +133,7 @@ impl Derivation {
         }
     }
 
-    /// Reads what [`Derivation::encode`] wrote, and gives what follows it.
+    /// Parses the output of [`Derivation::encode`] and returns it with the remaining bytes.
     pub(super) fn decode(bytes: &[u8]) -> Option<(Self, &[u8])> {
         let (kind, rest) = bytes.split_first()?;
         match kind {
@@ -148,19 +151,19 @@ impl Derivation {
     }
 }
 
-/// Why bytes or a text are no seal key.
+/// An error for an invalid seal key or passphrase.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealKeyError {
-    /// Not 32 bytes.
+    /// The key is not 32 bytes long.
     #[error("a seal key has 32 bytes, or 64 hexadecimal digits, here are {bytes} bytes")]
     Length {
-        /// Bytes found.
+        /// The actual length in bytes.
         bytes: usize,
     },
-    /// Too short to withstand guessing.
+    /// The passphrase is too short to withstand guessing.
     #[error("a passphrase has at least {PASSPHRASE_CHARACTERS_MIN} characters, this one has {characters}")]
     ShortPassphrase {
-        /// Characters found.
+        /// The actual length in characters.
         characters: usize,
     },
 }

@@ -1,4 +1,4 @@
-//! Sealing secrets for the log, and opening them again.
+//! Seals secrets for storage in the Raft log, and opens them.
 
 use std::collections::BTreeMap;
 
@@ -9,28 +9,30 @@ use super::aead::{self, AssociatedData, OVERHEAD_BYTES};
 use super::data_key::DataKey;
 
 const DOMAIN: &str = "muster/secret/v1";
-/// Layout of a sealed secret's bytes: nonce (12), ciphertext, tag (16), AES-256-GCM-SIV.
+/// The format number of a sealed secret: a 12-byte nonce, the ciphertext and a 16-byte tag, using
+/// AES-256-GCM-SIV.
 const FORMAT: u8 = 1;
 
-/// Longest secret, in bytes: a cluster's compressed manifests. In base64 it must fit one entry of
-/// the log, which holds 1 MiB.
+/// The maximum size of a secret in bytes. The largest secrets are a cluster's compressed manifests.
+/// In base64, a secret must fit in one Raft log entry of 1 MiB.
 pub const SECRET_BYTES_MAX: usize = 512 * 1024;
 
-/// What a secret is and where it belongs. A secret opens only with the context it was sealed with,
-/// so an attacker who can write to storage cannot swap secrets or replay an old one.
+/// The identity of a secret, bound to its ciphertext as associated data. A secret opens only with
+/// the context it was sealed with, so an attacker who can write to storage cannot swap secrets or
+/// replay an old one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SecretContext<'a> {
-    /// Uid of the cluster; empty for secrets of the fleet itself.
+    /// The cluster's UID, or empty for secrets of the fleet itself.
     pub cluster: &'a str,
-    /// What it is, for instance `ca.key` or `bootstrap-token`.
+    /// The kind of secret, such as `ca.key` or `bootstrap-token`.
     pub kind: &'a str,
-    /// Uid of the object it belongs to.
+    /// The UID of the object that owns the secret.
     pub object: &'a str,
-    /// Revision of that object.
+    /// The revision of the owning object.
     pub revision: u64,
 }
 
-/// Holds the data keys of a fleet; only voters have one.
+/// A keyring of the fleet's data keys that seals and opens secrets. Only voters have one.
 #[derive(Debug)]
 pub struct Sealer {
     fleet: String,
@@ -39,11 +41,11 @@ pub struct Sealer {
 }
 
 impl Sealer {
-    /// Seals with the newest of `keys`, opens with all of them.
+    /// Creates a sealer that seals with the newest of `keys` and opens with any of them.
     ///
     /// # Errors
-    /// [`SealError::NoDataKey`] if there is none, [`SealError::EpochTaken`] if two are of one
-    /// epoch.
+    /// Returns [`SealError::NoDataKey`] if `keys` is empty, or [`SealError::EpochTaken`] if two
+    /// keys have the same epoch.
     pub fn new(fleet: &str, keys: impl IntoIterator<Item = DataKey>) -> Result<Self, SealError> {
         let mut by_epoch = BTreeMap::new();
         for key in keys {
@@ -56,25 +58,26 @@ impl Sealer {
         Ok(Self { fleet: fleet.to_owned(), keys: by_epoch, current })
     }
 
-    /// The epoch that seals now.
+    /// Returns the current epoch, whose key seals new secrets.
     pub const fn epoch(&self) -> u32 {
         self.current
     }
 
-    /// The key of `epoch`, to be wrapped or handed over.
+    /// Returns the data key of `epoch`, for wrapping or for transfer to another voter.
     pub fn data_key(&self, epoch: u32) -> Option<&DataKey> {
         self.keys.get(&epoch)
     }
 
-    /// Every epoch that can be opened, in order.
+    /// Returns the epochs that this sealer has keys for, in ascending order.
     pub fn epochs(&self) -> impl Iterator<Item = u32> + '_ {
         self.keys.keys().copied()
     }
 
-    /// Seals with `key` from now on, if its epoch is the newest; opens with it in any case.
+    /// Adds a data key. If its epoch is the newest, new secrets are sealed with it.
     ///
     /// # Errors
-    /// [`SealError::EpochTaken`]: the key of an epoch never changes.
+    /// Returns [`SealError::EpochTaken`] if the epoch already has a key, because an epoch's key
+    /// never changes.
     pub fn add(&mut self, key: DataKey) -> Result<(), SealError> {
         let epoch = key.epoch();
         if self.keys.contains_key(&epoch) {
@@ -85,10 +88,11 @@ impl Sealer {
         Ok(())
     }
 
-    /// Forgets the key of an old epoch. What was sealed with it cannot be opened here again.
+    /// Removes the key of an old epoch. This sealer can no longer open secrets that were sealed
+    /// with it.
     ///
     /// # Errors
-    /// [`SealError::CurrentEpoch`] for the epoch that seals now.
+    /// Returns [`SealError::CurrentEpoch`] if `epoch` is the current epoch.
     pub fn forget(&mut self, epoch: u32) -> Result<(), SealError> {
         if epoch == self.current {
             return Err(SealError::CurrentEpoch { epoch });
@@ -97,11 +101,11 @@ impl Sealer {
         Ok(())
     }
 
-    /// Seals a secret.
+    /// Encrypts a secret with the current data key and binds it to `context`.
     ///
     /// # Errors
-    /// [`SealError::TooLong`] over [`SECRET_BYTES_MAX`]; [`SealError::Randomness`] if the system
-    /// has none.
+    /// Returns [`SealError::TooLong`] if it exceeds [`SECRET_BYTES_MAX`], or
+    /// [`SealError::Randomness`] if the random number generator fails.
     pub fn seal(&self, context: &SecretContext<'_>, plaintext: &[u8]) -> Result<Sealed, SealError> {
         if plaintext.len() > SECRET_BYTES_MAX {
             return Err(SealError::TooLong { bytes: plaintext.len() });
@@ -115,11 +119,11 @@ impl Sealer {
         Ok(Sealed { epoch: self.current, format: FORMAT, bytes: bytes.into() })
     }
 
-    /// Opens a sealed secret.
+    /// Decrypts a sealed secret.
     ///
     /// # Errors
-    /// [`OpenError::Altered`] if anything of the context, the fleet or the bytes differs from when
-    /// it was sealed.
+    /// Returns [`OpenError::Altered`] if the context, the fleet or the ciphertext differs from when
+    /// it was sealed, or another [`OpenError`] if its epoch or format is unknown.
     pub fn open(&self, context: &SecretContext<'_>, sealed: &Sealed) -> Result<Zeroizing<Vec<u8>>, OpenError> {
         if sealed.format != FORMAT {
             return Err(OpenError::Format { format: sealed.format });
@@ -151,51 +155,51 @@ impl Sealer {
     }
 }
 
-/// Why something was not sealed.
+/// An error sealing a secret or managing data keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
-    /// No key to seal with.
+    /// No data key is available.
     #[error("there is no data key to seal with")]
     NoDataKey,
-    /// A second key for one epoch.
+    /// The epoch already has a data key.
     #[error("there is a data key of epoch {epoch} already")]
     EpochTaken {
-        /// The epoch.
+        /// The duplicate epoch.
         epoch: u32,
     },
-    /// The key in use cannot be forgotten.
+    /// The key of the current epoch cannot be removed.
     #[error("epoch {epoch} is the one that seals now")]
     CurrentEpoch {
-        /// The epoch.
+        /// The current epoch.
         epoch: u32,
     },
-    /// Longer than a record may be.
+    /// The secret exceeds [`SECRET_BYTES_MAX`].
     #[error("a secret has at most {SECRET_BYTES_MAX} bytes, this one has {bytes}")]
     TooLong {
-        /// Its length.
+        /// The secret's size in bytes.
         bytes: usize,
     },
-    /// The other server's key cannot be sealed to.
+    /// The recipient server's public key is unusable.
     #[error("the other server's public key is not usable")]
     PublicKey,
-    /// The system has no randomness.
+    /// The system's random number generator failed.
     #[error("the system has no randomness")]
     Randomness,
 }
 
-/// Why something was not opened.
+/// An error opening a sealed secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// A key this server does not have.
+    /// This server does not have the data key of the secret's epoch.
     #[error("the secret is sealed with the data key of epoch {epoch}, which this server does not have")]
     Epoch {
-        /// The epoch.
+        /// The secret's epoch.
         epoch: u32,
     },
-    /// A layout of a later version.
+    /// The secret's format is unknown, probably from a later version.
     #[error("the secret is sealed in format {format}, which this version does not know")]
     Format {
-        /// The format.
+        /// The secret's format number.
         format: u8,
     },
     /// The secret was altered, or was sealed with another context.

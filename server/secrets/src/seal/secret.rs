@@ -1,18 +1,18 @@
-//! Secrets in memory: wiped when dropped, never printed, and readable only through `expose`, which
-//! is easy to search for.
+//! In-memory secret types. They are zeroized on drop, never printed, and readable only through
+//! `expose`, which is easy to search for.
 
 use std::fmt;
 
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-/// Secret bytes. No `Display`, no `Serialize`; `Debug` shows `[redacted]`; equality takes constant
-/// time.
+/// Secret bytes that are zeroized on drop and compared in constant time. `Debug` prints
+/// `[redacted]`, and `Display` and `Serialize` are not implemented.
 #[derive(Clone, Default)]
 pub struct SecretBytes(Zeroizing<Vec<u8>>);
 
 impl SecretBytes {
-    /// The secret itself. Do not copy it to where it is not wiped.
+    /// Returns the secret bytes. Do not copy them to memory that is not zeroized.
     pub fn expose(&self) -> &[u8] {
         &self.0
     }
@@ -50,13 +50,13 @@ impl fmt::Debug for SecretBytes {
     }
 }
 
-/// A secret text. No `Display`, no `Serialize`; `Debug` shows `[redacted]`; equality takes constant
-/// time.
+/// A secret string that is zeroized on drop and compared in constant time. `Debug` prints
+/// `[redacted]`, and `Display` and `Serialize` are not implemented.
 #[derive(Clone, Default)]
 pub struct SecretText(Zeroizing<String>);
 
 impl SecretText {
-    /// The secret itself. Do not copy it to where it is not wiped.
+    /// Returns the secret string. Do not copy it to memory that is not zeroized.
     pub fn expose(&self) -> &str {
         &self.0
     }
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_does_not_print_in_any_form_of_debug() {
+    fn all_debug_formats_redact_secret() {
         let bytes = SecretBytes::from(b"canary".to_vec());
         let text = SecretText::from("canary".to_owned());
         for shown in [format!("{bytes:?} {text:?}"), format!("{bytes:#?} {text:#?}"), format!("{:?}", Some(&text))] {
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_compared_whole() {
+    fn equality_compares_full_contents() {
         assert_eq!(SecretBytes::from(vec![1, 2]), SecretBytes::from([1, 2].as_slice()));
         assert_ne!(SecretBytes::from(vec![1, 2]), SecretBytes::from(vec![1, 2, 3]));
         assert_ne!(SecretText::from("a".to_owned()), SecretText::from("b".to_owned()));

@@ -1,5 +1,5 @@
-//! A data key as the replicated state holds it for one server: under that server's own key, or
-//! sealed to it by another voter.
+//! The format of a server's data key in the replicated state: either wrapped with that server's
+//! seal key, or encrypted to its public key by another voter.
 
 use muster_trust::sealing::{SealedToNode, SealingPrivateKey};
 
@@ -7,35 +7,35 @@ use super::data_key::{DataKey, UnwrapError, WrapContext, WrappedDataKey};
 use super::handover::receive;
 use super::seal_key::SealKey;
 
-/// First byte of a wrapped key; it is the format number of [`WrappedDataKey`] itself.
+/// The first byte of a wrapped key, which is the format number of [`WrappedDataKey`] itself.
 const WRAPPED: u8 = 1;
-/// First byte of a key that was handed over.
+/// The first byte of a key that another voter transferred.
 const HANDED_OVER: u8 = 2;
-/// HPKE's encapsulated key (X25519).
+/// The size of HPKE's encapsulated key (X25519) in bytes.
 const ENCAPSULATED_BYTES: usize = 32;
 
-/// The keys of one server, with which it opens what is meant for it alone. They never leave it.
+/// A server's private keys for decrypting the data keys stored for it. They never leave the server.
 #[derive(Debug)]
 pub struct OwnKeys {
-    /// From its key source.
+    /// The seal key, loaded from the server's key source.
     pub seal: SealKey,
     /// The previous seal key, while its data is being re-wrapped with the current one.
     pub before: Option<SealKey>,
-    /// Other voters seal data keys to its public half.
+    /// The private key whose public key other voters encrypt data keys to.
     pub sealing: SealingPrivateKey,
 }
 
-/// A data key for one server. Nothing in it is secret.
+/// A data key encrypted for one server. It contains no plaintext secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StoredDataKey {
-    /// Under the server's own seal key.
+    /// Wrapped with the server's own seal key.
     Wrapped(WrappedDataKey),
-    /// Sealed to the server's sealing key, by [`super::hand_over`].
+    /// Encrypted to the server's public sealing key by [`super::hand_over`].
     HandedOver(SealedToNode),
 }
 
 impl StoredDataKey {
-    /// As the state holds it: its form in the first byte.
+    /// Serializes the key for the replicated state. The first byte identifies the variant.
     pub fn to_bytes(&self) -> Vec<u8> {
         match self {
             Self::Wrapped(wrapped) => wrapped.bytes.clone(),
@@ -43,10 +43,10 @@ impl StoredDataKey {
         }
     }
 
-    /// Reads what [`StoredDataKey::to_bytes`] wrote.
+    /// Parses the output of [`StoredDataKey::to_bytes`].
     ///
     /// # Errors
-    /// [`UnwrapError::Format`].
+    /// Returns [`UnwrapError::Format`] if the first byte is unknown or the input is too short.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, UnwrapError> {
         match bytes.split_first() {
             Some((&WRAPPED, _)) => Ok(Self::Wrapped(WrappedDataKey { bytes: bytes.to_vec() })),
@@ -58,11 +58,12 @@ impl StoredDataKey {
         }
     }
 
-    /// The data key. With a passphrase it may occupy a thread for a third of a second.
+    /// Decrypts the data key. With a passphrase, key derivation may block the thread for about 0.3
+    /// s.
     ///
     /// # Errors
-    /// [`UnwrapError`] if it is not for this server, fleet and epoch, or the server's keys are
-    /// other ones.
+    /// Returns an [`UnwrapError`] if it was stored for another server, fleet or epoch, or if `keys`
+    /// does not match.
     pub fn open(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> Result<DataKey, UnwrapError> {
         match self {
             Self::Wrapped(wrapped) => match (DataKey::unwrap(&keys.seal, own, epoch, wrapped), &keys.before) {
@@ -73,7 +74,8 @@ impl StoredDataKey {
         }
     }
 
-    /// Whether the current seal key fails to open it and there is a previous seal key to try.
+    /// Checks whether the current seal key fails to unwrap this data key and there is a previous
+    /// seal key to try.
     pub fn needs_the_key_before(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> bool {
         match self {
             Self::Wrapped(wrapped) => {
@@ -100,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_survive_bytes_and_open_to_the_same_key() {
+    fn both_variants_round_trip_and_open_to_same_key() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let wrapped = StoredDataKey::Wrapped(key.wrap(&own.seal, &OWN).unwrap());
         let handed = StoredDataKey::HandedOver(hand_over(&key, &OWN, &own.sealing.public()).unwrap());
@@ -114,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_from_before_opens_what_is_under_it_and_nothing_else_needs_it() {
+    fn previous_seal_key_is_needed_only_for_old_wrapped_keys() {
         let (key, old) = (DataKey::generate(3).unwrap(), mk_keys());
         let wrapped = StoredDataKey::Wrapped(key.wrap(&old.seal, &OWN).unwrap());
         let other = || SealKey::from_bytes(&[8; 32]).unwrap();
@@ -130,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn another_server_or_epoch_and_any_other_bytes_are_refused() {
+    fn wrong_server_epoch_or_malformed_bytes_are_rejected() {
         let (key, own) = (DataKey::generate(3).unwrap(), mk_keys());
         let handed = StoredDataKey::HandedOver(hand_over(&key, &OWN, &own.sealing.public()).unwrap());
         assert_eq!(handed.open(&own, &OWN, 4).unwrap_err(), UnwrapError::Altered);

@@ -1,5 +1,5 @@
-//! Wrapping secrets under a seal key: the form that data keys, and other private halves of a
-//! server's own, have at rest.
+//! Wraps secrets with a seal key. This is the at-rest format of data keys and of a server's private
+//! keys.
 
 use zeroize::Zeroizing;
 
@@ -8,12 +8,13 @@ use super::data_key::UnwrapError;
 use super::seal_key::{Derivation, KEY_ID_BYTES, SealKey, key_id};
 use super::sealer::SealError;
 
-/// Layout of what is wrapped: this number, derivation, key id, nonce, ciphertext, tag.
+/// The format number of a wrapped record, which consists of this number, the derivation parameters,
+/// the key ID, the nonce, the ciphertext and the tag.
 const FORMAT: u8 = 1;
 const DOMAIN: &str = "muster/kept/v1";
 
-/// Encrypts `secret`. `aad` makes the associated data from the header that will stand before the
-/// ciphertext.
+/// Encrypts `secret` with a seal key. `aad` builds the associated data from the header that
+/// precedes the ciphertext.
 pub(super) fn wrap(
     seal_key: &SealKey,
     aad: impl FnOnce(&[u8]) -> Vec<u8>,
@@ -30,7 +31,7 @@ pub(super) fn wrap(
     Ok(bytes)
 }
 
-/// Decrypts what [`wrap`] made with the same key and associated data.
+/// Decrypts the output of [`wrap`], given the same key and associated data.
 pub(super) fn unwrap(
     seal_key: &SealKey,
     aad: impl FnOnce(&[u8]) -> Vec<u8>,
@@ -45,20 +46,20 @@ pub(super) fn unwrap(
 }
 
 impl SealKey {
-    /// Encrypts a secret that stays where this key is used, such as the private half of a key pair.
-    /// It opens only with the same `kind` (what it is) and `owner` (whose). With a passphrase this
-    /// occupies a thread for a third of a second.
+    /// Encrypts a local secret, such as a private key, with this seal key. Decryption requires the
+    /// same `kind` (the type of secret) and `owner`. With a passphrase, key derivation blocks the
+    /// thread for about 0.3 s.
     ///
     /// # Errors
-    /// If the system has no randomness.
+    /// Returns [`SealError::Randomness`] if the random number generator fails.
     pub fn keep(&self, kind: &str, owner: &str, secret: &[u8]) -> Result<Vec<u8>, SealError> {
         wrap(self, |header| kept(kind, owner, header), secret)
     }
 
-    /// Decrypts what [`SealKey::keep`] made for the same kind and owner.
+    /// Decrypts the output of [`SealKey::keep`] for the same kind and owner.
     ///
     /// # Errors
-    /// [`UnwrapError`]; the bytes are as they were, and the right key opens them.
+    /// Returns an [`UnwrapError`] if the key, kind or owner differs, or if the data is corrupt.
     pub fn recall(&self, kind: &str, owner: &str, kept_bytes: &[u8]) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
         unwrap(self, |header| kept(kind, owner, header), kept_bytes)
     }
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_kept_is_recalled_with_the_same_key_kind_and_owner_only() {
+    fn wrapped_secret_requires_same_key_kind_and_owner() {
         let kept = mk_key(1).keep("sealing-key", "server 2", b"private half").unwrap();
         assert_eq!(mk_key(1).recall("sealing-key", "server 2", &kept).unwrap().as_slice(), b"private half");
         assert_eq!(mk_key(2).recall("sealing-key", "server 2", &kept).unwrap_err(), UnwrapError::WrongKey);
@@ -107,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn no_altered_or_shortened_byte_is_recalled() {
+    fn modified_or_truncated_wrapped_secret_is_rejected() {
         let kept = mk_key(1).keep("k", "o", b"secret").unwrap();
         for at in 0..kept.len() {
             let mut altered = kept.clone();
@@ -118,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_passphrase_recalls_what_it_kept() {
+    fn wrapped_secret_round_trips_with_passphrase() {
         let key = |text: &str| SealKey::from_passphrase(text.to_owned().into()).unwrap();
         let kept = key("correct horse battery").keep("k", "o", b"secret").unwrap();
         assert_eq!(key("correct horse battery").recall("k", "o", &kept).unwrap().as_slice(), b"secret");

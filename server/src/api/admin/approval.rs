@@ -1,4 +1,5 @@
-//! Approvals: an operator admits exactly the machine that was shown.
+//! Node approval. A request names the key fingerprint and facts revision that the user reviewed, so
+//! only that exact machine is approved.
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use muster_state::{State, command::ApproveNode};
@@ -24,7 +25,7 @@ pub(super) async fn approve(server: &Server, request: Request<ApproveNodeRequest
     let command = server.ledger.read(|state| parse(state, body)).map_err(of_operation)?;
     let (id, key) = (command.node.clone(), command.key);
     server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(of_propose)?;
-    // A machine that a backup knew continues under its former id.
+    // A machine that is known from a restored backup keeps its previous id.
     let id = server.ledger.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
     Ok(Response::new(shown(server, &id, None, workers_only)))
 }
@@ -88,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn an_approval_that_names_nothing_seen_is_told_what_to_compare() {
+    fn approval_requires_fingerprint_and_facts_revision() {
         let said = refusal(ApproveNodeRequest { key_fingerprint: String::new(), ..mk_body() });
         assert!(said.starts_with("key_fingerprint: ") && said.contains("console"), "{said}");
         let said = refusal(ApproveNodeRequest { facts_revision: 0, ..mk_body() });
@@ -96,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fingerprint_must_be_whole() {
+    fn truncated_or_malformed_fingerprint_is_rejected() {
         for bad in ["sha256:abab", &"ab".repeat(32), &format!("sha256:{}", "zz".repeat(32)), "sha1:abab"] {
             let said = refusal(ApproveNodeRequest { key_fingerprint: bad.into(), ..mk_body() });
             assert!(said.starts_with("key_fingerprint: is no fingerprint"), "{bad}: {said}");
@@ -106,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_said_is_left_to_the_suggestion() {
+    fn placement_fields_are_optional_and_validated() {
         let command = parse(&State::default(), mk_body()).unwrap();
         assert_eq!((command.cluster, command.pool, command.name, command.replace), (None, None, None, false));
         assert!(refusal(ApproveNodeRequest { name: "N1".into(), ..mk_body() }).starts_with("name: "));

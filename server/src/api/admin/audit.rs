@@ -1,4 +1,4 @@
-//! Exports the audit log, from its first record to a head that this server signs.
+//! Exports the audit log, followed by a head record that this server signs.
 
 use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
 use muster_state::record::AuditRecord;
@@ -17,7 +17,8 @@ use crate::{
 pub(super) async fn export(server: &Server, request: Request<ExportAuditRequest>) -> RpcResult<Streamed<AuditLine>> {
     let since_ms = wire::time::millis(reading(request)?.since);
     server.keys().map_err(|why| of_operation(why.into()))?;
-    // So that the export includes everything that was acknowledged before this call.
+    // Wait for a linearizable read, so that the export includes every write acknowledged before
+    // this call.
     server
         .ledger
         .linearizable_read(|_| ())

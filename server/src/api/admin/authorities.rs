@@ -1,4 +1,4 @@
-//! The fleet's own CAs, and their rotation.
+//! RPCs that show and rotate the fleet's CAs.
 
 use muster_proto::admin::v1::{Authorities, FinishRotationRequest, GetAuthoritiesRequest, RotateAuthoritiesRequest};
 use tonic::{Request, Response};

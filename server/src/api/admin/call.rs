@@ -1,4 +1,4 @@
-//! What every call has in common: who calls, and for changes which request it is.
+//! Helpers shared by all admin RPCs: caller identity, role checks and idempotency keys.
 
 use muster_proto::admin::v1 as wire;
 use muster_state::{Digest, Request as StateRequest, record::OperatorRole};
@@ -12,15 +12,15 @@ use crate::{
     operations::{NotAVoter, OperationError, Server},
 };
 
-/// Longest request id: a UUID is 36, a trace id 32.
+/// The maximum length of a request id, in bytes. A UUID has 36 and a trace id has 32.
 const REQUEST_ID_MAX: usize = 128;
 
-/// The body of a call that changes something.
+/// The request body of a mutating RPC.
 pub(super) trait Changing: Message {
-    /// What was asked for, for the audit trail.
+    /// The name of the request type, for logging.
     const CALL: &'static str;
 
-    /// Chosen by the caller, the same for each retry.
+    /// Returns the idempotency key, which the caller chooses and reuses for each retry.
     fn request_id(&self) -> &str;
 }
 
@@ -73,7 +73,7 @@ changing!(
     RevokeOperatorRequest,
 );
 
-/// What the caller may do; the least if that is not known.
+/// Returns the caller's role, or the least privileged role if the caller is unknown.
 pub(super) fn role<T>(server: &Server, request: &Request<T>) -> OperatorRole {
     let role = caller::operators_peer(request).ok().and_then(|peer| {
         let key = Digest(*peer.spki_fingerprint.as_bytes());
@@ -82,19 +82,20 @@ pub(super) fn role<T>(server: &Server, request: &Request<T>) -> OperatorRole {
     role.unwrap_or(OperatorRole::Look)
 }
 
-/// The caller is no administrator, and so may not let in or unlock a control plane.
+/// Checks whether the caller lacks the administrator role, and so may not approve or unlock a
+/// control-plane node.
 pub(super) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
     role(server, request) < OperatorRole::Administer
 }
 
-/// The body of a call that changes nothing, by an operator.
+/// Authenticates the caller of a read-only RPC and returns the request body.
 pub(super) fn reading<T>(request: Request<T>) -> Result<T, Status> {
     caller::operator(&request)?;
     Ok(request.into_inner())
 }
 
-/// Returns the idempotency key and body of a call that changes something. A server that is being
-/// promoted refuses it, because the leader would reject its commands.
+/// Returns the idempotency key and body of a mutating RPC. A server that is still being promoted
+/// rejects the call, because the leader would reject its commands.
 pub(super) fn changing<T: Changing>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
     let identified = identified(request)?;
     if !server.ledger.votes() {
@@ -107,7 +108,7 @@ fn identified<T: Changing>(request: Request<T>) -> Result<(StateRequest, T), Sta
     let caller = caller::operator(&request)?.spiffe;
     let body = request.into_inner();
     let request = identify(caller, &body).map_err(status::of_operation)?;
-    // Only at debug level: the result is an event, which names the operator.
+    // Debug level is enough: the result is recorded as an event that names the user.
     tracing::debug!(operator = request.caller, request = request.id, call = T::CALL, "an operator asks for a change");
     Ok((request, body))
 }
@@ -120,7 +121,7 @@ fn identify<T: Changing>(caller: String, body: &T) -> Result<StateRequest, Opera
         );
         return Err(OperationError::invalid("request_id", problem));
     }
-    // Wiped, because the body may hold imported keys.
+    // Zeroized because the body may contain imported keys.
     let encoded = Zeroizing::new(body.encode_to_vec());
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
 }
@@ -147,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_without_a_request_id_is_refused_and_the_field_named() {
+    fn invalid_request_id_is_rejected() {
         for bad in ["", "a\nb", &"x".repeat(REQUEST_ID_MAX + 1)] {
             let error = identify("o".into(), &mk_body(bad, "")).unwrap_err();
             assert!(error.to_string().starts_with("request_id: is needed"), "{error}");
@@ -155,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_has_the_same_digest_and_another_body_another() {
+    fn request_digest_depends_only_on_body() {
         let digest = |id: &str, reason: &str| identify("o".into(), &mk_body(id, reason)).unwrap().digest;
         assert_eq!(digest("r", "x"), digest("r", "x"));
         assert_ne!(digest("r", "x"), digest("r", "y"));
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_without_an_operators_certificate_is_answered() {
+    fn caller_without_user_certificate_is_unauthenticated() {
         assert_eq!(reading(Request::new(())).unwrap_err().code(), tonic::Code::Unauthenticated);
         let refused = identified(Request::new(mk_body("r", ""))).unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unauthenticated);

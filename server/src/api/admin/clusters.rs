@@ -1,4 +1,4 @@
-//! Clusters: made, applied, listed, deleted; members of their etcd, and who holds their permits.
+//! RPCs that create, apply, list and delete clusters, remove etcd members and list permits.
 
 use muster_kubeadm::endpoint::Endpoint;
 use muster_proto::admin::v1::{
@@ -46,11 +46,13 @@ pub(super) async fn create(server: &Server, mut request: Request<CreateClusterRe
     Ok(Response::new(view(server, &id)))
 }
 
-/// Names and contents of files.
+/// Pairs of file name and content.
 type Files = Vec<(String, Zeroizing<String>)>;
 
-/// Takes the content of manifests out of a request, before its digest is made. That digest is
-/// stored unsealed, and would let somebody with a voter's disk try passwords of their Secrets.
+/// Moves the manifest contents out of a request before its digest is computed.
+///
+/// The digest is stored unsealed. If it covered the contents, an attacker with a voter's disk could
+/// brute-force passwords in the manifests' Secrets.
 fn take_contents(given: Option<&mut ManifestFiles>) -> Option<Files> {
     let files = given?.files.iter_mut();
     Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
@@ -85,7 +87,7 @@ pub(super) async fn apply(
     let live = live.map(|id| server.ledger.read(|state| state.live_node_tokens(id, now_ms))).unwrap_or_default();
     let live = live.into_iter().filter(|(node, _)| nodes.contains(node));
     let live_tokens = live.map(|(node, tokens)| (node.to_string(), tokens[0].to_string())).collect();
-    // What a dry run would have made has neither an id nor pins.
+    // A cluster created in a dry run has no id and no pins.
     let cluster = cluster.map_or_else(|| Cluster { spec: Some(made), ..Cluster::default() }, |id| view(server, &id));
     Ok(Response::new(ApplyClusterResponse {
         cluster: Some(cluster),
@@ -96,11 +98,12 @@ pub(super) async fn apply(
     }))
 }
 
-/// Whether the spec gives a running cluster a new endpoint, and the cluster itself confirms it.
-/// Joining machines find the cluster by the record, so the record follows the cluster and not the
-/// other way round.
+/// Checks whether `spec` changes the endpoint of a running cluster, and fails unless the cluster
+/// confirms the new endpoint.
+///
+/// Joining machines use the stored endpoint, so it may change only after the cluster has moved.
 async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
-    // An invalid endpoint is refused later, with the rest of the spec.
+    // An invalid endpoint is rejected later, when the whole spec is validated.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
     let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
     let found = server.ledger.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
@@ -122,7 +125,8 @@ pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
             Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
         }
     });
-    // One read per cluster: readers block the state machine, and a view counts the cluster's nodes.
+    // Use one read per cluster: reads block the state machine, and rendering counts the cluster's
+    // nodes.
     let items = ids.map_err(of_operation)?.iter().map(|id| view(server, id)).collect();
     Ok(Response::new(ClusterList { items }))
 }
@@ -136,7 +140,7 @@ pub(super) async fn delete(server: &Server, request: Request<DeleteClusterReques
     Ok(Response::new(Cluster { renewals_restored, ..before }))
 }
 
-/// The cluster as it is now; its id alone if it is gone.
+/// Renders the cluster's current state, or only its id if the cluster no longer exists.
 pub(super) fn view(server: &Server, id: &ClusterId) -> Cluster {
     let now_ms = server.ledger.now_ms();
     let found =
@@ -173,9 +177,10 @@ pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>
     Ok(Response::new(PermitList { items }))
 }
 
-/// Deletes a cluster's record, and leaves the cluster working. If Muster had disabled its automatic
-/// approval of kubelet renewals, that is restored first. Returns whether it was; the record is
-/// deleted either way.
+/// Deletes a cluster's record and leaves the cluster running.
+///
+/// If Muster had disabled the cluster's automatic approval of kubelet certificate renewals, tries
+/// to restore it first. Returns whether it was restored; the record is deleted either way.
 async fn delete_record(
     server: &Server,
     request: muster_state::Request,
@@ -205,7 +210,7 @@ mod tests {
     use super::{ManifestFiles, take_contents};
 
     #[test]
-    fn what_is_left_of_a_request_for_its_digest_does_not_depend_on_the_content_of_manifests() {
+    fn request_digest_excludes_manifest_contents() {
         let left = |content: &str| {
             let mut given = ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
             let taken = take_contents(Some(&mut given)).unwrap();

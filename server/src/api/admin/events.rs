@@ -1,4 +1,4 @@
-//! Events, as far back as they are kept.
+//! Lists and filters retained events.
 
 use muster_proto::admin::v1::{Event, EventList, ListEventsRequest};
 use muster_state::{ClusterId, State, record::Event as Record};
@@ -14,15 +14,15 @@ use crate::{
     operations::{OperationError, Server},
 };
 
-/// Events scanned in one read. Readers block the state machine, so a page takes well under a
-/// millisecond.
+/// The number of events scanned per read. Reads block the state machine, so a page is sized to take
+/// well under 1 ms.
 const PAGE: usize = 256;
 
 pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
     let (filter, mut after) = Filter::parse(server, reading(request)?)?;
     let mut items = Vec::new();
-    // Without `since`, the events in the state are enough. With it, older ones are read from the
-    // history.
+    // Without `since`, only the events in the state are returned. With it, older events are also
+    // read from the history.
     let first = server.ledger.read(|state| state.events.front().map_or(u64::MAX, |event| event.sequence));
     while filter.since_ms > 0 && after + 1 < first {
         let mut old = server.history.after(after, PAGE).await;
@@ -45,7 +45,7 @@ pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -
     }
 }
 
-/// Which events are asked for.
+/// The event filter of a list or watch request.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
     cluster: Option<ClusterId>,
@@ -55,7 +55,7 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Parses a filter, and the sequence number after which events are asked for.
+    /// Parses a request into a filter and the sequence number to resume after.
     pub(super) fn parse(server: &Server, asked: ListEventsRequest) -> Result<(Self, u64), Status> {
         let after = asked.after;
         let filter = server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)?;
@@ -87,18 +87,18 @@ impl Filter {
 
 /// The events from one read of the state.
 pub(super) struct Page {
-    /// Those that are asked for.
+    /// The events that match the filter.
     pub(super) events: Vec<Event>,
-    /// The last sequence number that was looked at.
+    /// The last sequence number scanned.
     pub(super) reached: u64,
-    /// There are no more now.
+    /// Whether the page reaches the newest event.
     pub(super) is_last: bool,
-    /// Some events after the requested sequence number are no longer kept.
+    /// Whether some events after the requested sequence number have been pruned.
     pub(super) is_gap: bool,
 }
 
 impl Page {
-    /// The next events after a sequence number.
+    /// Reads the page of events that follows sequence number `after`.
     pub(super) fn of(state: &State, filter: &Filter, after: u64) -> Self {
         let first = state.events.partition_point(|event| event.sequence <= after);
         let looked_at = || state.events.range(first..).take(PAGE);

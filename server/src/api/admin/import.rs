@@ -1,4 +1,4 @@
-//! Imports existing clusters, with their PKI, with a kubeconfig, or both.
+//! Imports existing clusters from their PKI files, a kubeconfig, or both.
 
 use std::mem;
 
@@ -20,16 +20,17 @@ use crate::{
     },
 };
 
-/// Files of an import: a kubeadm pki directory has 22, with those of one machine.
+/// The maximum number of PKI files in an import. A kubeadm `pki` directory has 22, including the
+/// node's own certificates.
 const PKI_FILES_MAX: usize = 64;
-/// Bytes of one file: bundles of a few certificates fit.
+/// The maximum size of a PKI file, in bytes. Large enough for a bundle of a few certificates.
 const PKI_FILE_MAX: usize = 64 * 1024;
-/// Bytes of a file's name.
+/// The maximum length of a PKI file name, in bytes.
 const PKI_NAME_MAX: usize = 128;
 
 pub(super) async fn cluster(server: &Server, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
     let (request, mut body) = changing(server, request)?;
-    // First, so that they are wiped whatever else is wrong.
+    // Take the secrets first, so that they are zeroized even if validation fails.
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
     let files = pki_files(mem::take(&mut body.pki)).map_err(of_operation)?;
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
@@ -65,7 +66,7 @@ fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
     Kubeconfig::parse(text).map(Some).map_err(|err| OperationError::invalid("kubeconfig", err))
 }
 
-/// Asks the cluster for its configuration. Credentials that do not work are refused.
+/// Queries the cluster for its configuration. Fails if the credentials do not work.
 async fn asked(kubeconfig: &Kubeconfig) -> Result<Survey, OperationError> {
     kubernetes::survey(kubeconfig).await.map_err(|why| {
         OperationError::NotNow(format!("this server could not speak to the cluster's API by the kubeconfig: {why}"))
@@ -82,8 +83,8 @@ fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
         } else if kept.0.contains_key(&name) {
             problem = Some(format!("{name:?} is given twice"));
         }
-        // Stored even if it is refused, because stored files are wiped on drop. A file that it
-        // replaces is wiped here.
+        // Store even a rejected file, because stored files are zeroized on drop. A replaced file is
+        // zeroized here.
         if let Some(mut other) = kept.0.insert(name, content) {
             other.zeroize();
         }
@@ -110,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn an_import_is_bounded_in_number_size_and_names() {
+    fn import_limits_file_count_size_and_names() {
         assert!(pki_files(vec![mk_file("ca.crt", PKI_FILE_MAX), mk_file("ca.key", 1)]).is_ok());
         assert!(refusal(vec![mk_file("ca.crt", PKI_FILE_MAX + 1)]).contains("longer than"));
         assert!(refusal(vec![mk_file("", 1)]).contains("name"));
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_of_an_import_never_repeats_a_file() {
+    fn import_error_never_contains_file_content() {
         let said = refusal(vec![mk_file("ca.key", PKI_FILE_MAX + 1)]);
         assert!(!said.contains("xx"), "{said}");
     }

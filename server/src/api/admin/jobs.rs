@@ -1,4 +1,4 @@
-//! Jobs of every kind: ordered, listed, cancelled. And a permit freed by an operator.
+//! RPCs that create, list and cancel jobs, and force-release permits.
 
 use muster_proto::admin::v1::{
     CancelJobRequest, Cluster, FreePermitRequest, FreePermitResponse, Job, JobList, ListJobsRequest, OrderJobRequest,
@@ -24,7 +24,7 @@ use crate::{
     operations::{OperationError, Server},
 };
 
-/// Jobs in one list: with their evidence they must fit one message.
+/// The maximum number of jobs in a list. The jobs and their evidence must fit in one gRPC message.
 const LISTED_MAX: usize = 1_000;
 
 pub(super) async fn order(server: &Server, request: Request<OrderJobRequest>) -> RpcResult<Job> {
@@ -59,7 +59,7 @@ pub(super) async fn renew_certificates(
     shown.map(Response::new).map_err(|refusal| of_propose(refusal.into()))
 }
 
-/// The job as it is now; its id alone if it is forgotten.
+/// Renders the job's current state, or only its id if the job has been pruned.
 fn view(server: &Server, id: &JobId) -> Response<Job> {
     let found = server.ledger.read(|state| state.job(id).map(|job| wire::job::render(state, job)));
     Response::new(found.unwrap_or_else(|| Job { id: id.to_string(), ..Job::default() }))

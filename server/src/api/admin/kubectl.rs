@@ -1,4 +1,5 @@
-//! Certificates with which operators use a cluster's API, and the bindings that give them rights.
+//! Issues client certificates that give users access to a cluster's API, and creates the matching
+//! RBAC bindings.
 
 use muster_kubeadm::operator_rbac;
 use muster_proto::admin::v1::{
@@ -46,7 +47,7 @@ pub(super) async fn issue(
         Bindings::Restore if is_administrator => true,
         Bindings::Restore => return Err(Status::permission_denied("restoring the bindings takes the role administer")),
     };
-    // Whether Muster's operators get rights in somebody's own cluster is an administrator's choice.
+    // Only an administrator may grant Muster's users access to an imported cluster.
     let binds = is_wanted && (is_administrator || cluster.origin == Origin::Created);
     let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role));
     let order = Order { caller, operator, operator_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds, binds };

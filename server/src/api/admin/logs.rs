@@ -1,5 +1,7 @@
-//! The output of agents, as far back as the servers keep it. Lines stay on the server that holds an
-//! agent's stream, so the other servers are asked for theirs.
+//! Streams the agent output that the servers have retained.
+//!
+//! Log lines are stored only on the server that held the agent's stream, so every server is
+//! queried.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -25,11 +27,11 @@ use crate::{
     sessions::{OutputLine, Sessions},
 };
 
-/// The pause after a server did not answer.
+/// The delay before retrying a server that did not respond.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How often to look for new servers while somebody follows the log.
+/// The interval between checks for new servers while a client follows the log.
 const LOOK: Duration = Duration::from_secs(5);
-/// Lines that wait for the reader, of all servers together.
+/// The number of lines buffered for the client, across all servers.
 const WAITING: usize = 64;
 
 pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<Streamed<LogLine>> {
@@ -41,14 +43,14 @@ pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> Rp
     Ok(stream::start(&server.stopping, move |reader| feed(shelves, id, !no_follow, reader)))
 }
 
-/// Where lines of a node may be.
+/// A source of a node's log lines: this server or a peer.
 #[derive(Clone)]
 enum Shelf {
     Here(Sessions),
     There { client: Client, id: u64, peer: Peer },
 }
 
-/// One for each server, by id.
+/// The log sources, keyed by server id.
 type Shelves = BTreeMap<u64, Shelf>;
 
 fn shelves(ledger: &Ledger, sessions: &Sessions, client: &Client) -> Shelves {
@@ -67,8 +69,8 @@ impl Shelf {
         }
     }
 
-    /// All lines that are there now, and the cursor after them. If the server stops answering, the
-    /// rest is left out.
+    /// Returns all lines stored so far and the cursor after them. If the server stops responding,
+    /// returns the lines read until then.
     async fn all(&self, node: &NodeId) -> (Cursor, Vec<OutputLine>) {
         let mut ask = LogAsk { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
         let mut all = Vec::new();
@@ -87,7 +89,7 @@ impl Shelf {
         }
     }
 
-    /// Sends new lines as they come, until the receiver is gone.
+    /// Sends new lines as they arrive, until the receiver is dropped.
     async fn follow(self, node: NodeId, after: Cursor, lines: mpsc::Sender<OutputLine>) {
         let mut ask = LogAsk { node, after, wait: WAIT_MAX };
         loop {
@@ -132,7 +134,7 @@ async fn feed(shelves: impl Fn() -> Shelves, node: NodeId, follow: bool, reader:
     }
 }
 
-/// The lines of all servers in order of arrival, and each server's cursor.
+/// Returns each server's cursor and the lines from all servers, ordered by arrival time.
 async fn everything(shelves: Shelves, node: &NodeId) -> (BTreeMap<u64, Cursor>, Vec<OutputLine>) {
     let mut asked = JoinSet::new();
     for (id, shelf) in shelves {
@@ -146,7 +148,7 @@ async fn everything(shelves: Shelves, node: &NodeId) -> (BTreeMap<u64, Cursor>, 
             all.extend(lines);
         }
     }
-    // Stable: lines of one server that came together stay in their order.
+    // The sort is stable, so lines from one server with the same timestamp keep their order.
     all.sort_by_key(|line| line.at_ms);
     (cursors, all)
 }

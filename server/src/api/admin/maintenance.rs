@@ -1,4 +1,4 @@
-//! Upgrades of Kubernetes, drains and reboots.
+//! RPCs for Kubernetes upgrades, drains and reboots.
 
 use std::collections::BTreeSet;
 
@@ -48,7 +48,8 @@ pub(super) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequ
     let (request, body) = changing(server, request)?;
     let asked = parse(server, body)?;
     let (id, plan) = (asked.cluster.clone(), planned(server, &asked)?);
-    // If one runs, this may be its retry. The state answers that as before, and refuses any other.
+    // If maintenance is already running, this request may be a retry. The state machine returns the
+    // original result for a retry and rejects any other request.
     let runs = server.ledger.read(|state| state.clusters.get(&id).is_some_and(|it| it.maintenance.running().is_some()));
     if !runs && !plan.against.is_empty() {
         return Err(of_operation(OperationError::NotNow(plan.against.join("; "))));

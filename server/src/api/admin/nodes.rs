@@ -1,4 +1,4 @@
-//! Nodes: listed, denied, retried, removed, locked, unlocked.
+//! RPCs that list, deny, retry, remove, lock, unlock and adopt nodes.
 
 use muster_proto::admin::v1::{
     ListNodesRequest, Node, NodeList, NodeRequest, RemoveWaitingRequest, RemoveWaitingResponse,
@@ -24,7 +24,7 @@ use crate::{
     operations::{OperationError, Server},
 };
 
-/// What an operator decides about one node.
+/// An action that a user takes on a single node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Decision {
     Deny,
@@ -55,7 +55,7 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
                 .into())
         }
         Decision::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
-        // It may be locked because its key was copied.
+        // The node may be locked because its key was copied.
         Decision::Unlock if workers_only && !is_sure_to_be_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("a control plane that is unlocked gets secrets of its cluster".into())
                 .into())
@@ -66,13 +66,15 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     Ok(Response::new(shown(server, &id, before, workers_only)))
 }
 
-/// Whether a retry may stop a control plane that has joined; true if that is not known.
+/// Checks whether a retry could stop a joined control-plane node. Returns `true` if the
+/// linearizable read fails.
 async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
     let is_joined = |node: &Record| node.is_control_plane() && node.has_joined() && node.failure.is_none();
     server.ledger.linearizable_read(|state: &State| state.nodes.get(id).is_some_and(is_joined)).await.unwrap_or(true)
 }
 
-/// Whether a linearizable read confirms that the node is not a control plane.
+/// Checks with a linearizable read that the node is not a control-plane node. Returns `false` if
+/// the read fails.
 async fn is_sure_to_be_worker(server: &Server, id: &NodeId) -> bool {
     let look = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
     server.ledger.linearizable_read(look).await.unwrap_or_default()
@@ -88,10 +90,11 @@ pub(super) async fn remove_waiting(
     Ok(Response::new(RemoveWaitingResponse { removed }))
 }
 
-/// The node as it is now or, once it is gone, as it was; its id alone if it was gone before.
+/// Renders the node's current state. If the node no longer exists, returns `before`, or only the id
+/// if `before` is `None`.
 pub(super) fn shown(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let gone = || Node { id: id.to_string(), ..Node::default() };
-    // A node that is gone has no next command.
+    // A removed node has no suggested next command.
     let was = || Node { next: String::new(), ..before.unwrap_or_else(gone) };
     Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
 }
@@ -103,7 +106,7 @@ pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcRe
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
 }
 
-/// Which nodes are asked for; the default is all.
+/// The node filter of a list or watch request. The default matches all nodes.
 #[derive(Debug, Default)]
 pub(super) struct Filter {
     called: Option<Called>,
@@ -111,15 +114,15 @@ pub(super) struct Filter {
     phase: Phase,
     pool: String,
     role: Option<Role>,
-    /// The cluster and the pool for which names are offered.
+    /// The cluster and pool for which to suggest node names.
     offer_for: Option<(ClusterId, String)>,
-    /// The reader is no administrator.
+    /// Whether the caller lacks the administrator role.
     workers_only: bool,
 }
 
 impl Filter {
-    /// Parses a filter. An ambiguous id prefix is refused. An unknown name or id is not, because
-    /// that node may still appear.
+    /// Parses a filter. An ambiguous id prefix is rejected. An unknown name or id is accepted,
+    /// because that node may appear later.
     pub(super) fn of(state: &State, asked: ListNodesRequest, workers_only: bool) -> Result<Self, OperationError> {
         let ListNodesRequest { node, cluster, phase, pool, role, offer_for } = asked;
         let place = |(cluster, pool): (&str, &str)| {
@@ -139,7 +142,7 @@ impl Filter {
         })
     }
 
-    /// All nodes there are that may be asked for.
+    /// Returns the ids of the nodes that may match the filter.
     pub(super) fn ids(&self, server: &Server) -> Vec<NodeId> {
         match &self.called {
             Some(Called::Known(ids)) => ids.clone(),
@@ -147,8 +150,10 @@ impl Filter {
         }
     }
 
-    /// The node as it is now, if it matches the filter. This is one short read: readers block the
-    /// state machine, and a list may have ten thousand nodes.
+    /// Renders the node if it matches the filter.
+    ///
+    /// Each node uses its own short read, because reads block the state machine and a list may have
+    /// 10,000 nodes.
     pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;

@@ -1,4 +1,4 @@
-//! Who commands the fleet.
+//! RPCs that list, add, renew and revoke users, and create dashboard sign-in links.
 
 use muster_proto::admin::v1::{
     AddOperatorRequest, CreateDashboardLinkRequest, DashboardLink, Grant as WireGrant, ListOperatorsRequest,
@@ -77,8 +77,8 @@ pub(super) async fn revoke(server: &Server, request: Request<RevokeOperatorReque
 pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
     let caller = caller::operators_peer(&request)?.clone();
     let CreateDashboardLinkRequest {} = reading(request)?;
-    // On a non-voter the pages could change nothing, because it never proposes an operator's
-    // command.
+    // Require a voter. A non-voter never proposes a user's commands, so its dashboard could not
+    // change anything.
     server.keys().map_err(|not| of_operation(not.into()))?;
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
         let why = "serves no pages: [dashboard] in its settings has it do so, docs/dashboard.md says how";
@@ -119,7 +119,7 @@ fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
     server.ledger.read(|state| {
         let live = state.live_certificates(name, now_ms).into_iter().map(|(operator, id, end_ms)| LiveCertificate {
             operator: operator.to_owned(),
-            // A cluster that Muster has forgotten may still run.
+            // A cluster that was deleted from Muster may still be running.
             cluster: state.clusters.get(id).map_or_else(|| id.to_string(), |cluster| cluster.spec.name.clone()),
             not_after: timestamp(end_ms),
         });

@@ -1,4 +1,4 @@
-//! `muster status`: one screen, no secrets.
+//! Builds the fleet overview for `muster status`. The overview contains no secrets.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +30,8 @@ use crate::{
     releases::{Release, ReleaseFile},
 };
 
-/// The most full networks that are shown. A flood may come from thousands.
+/// The maximum number of networks with a full approval queue to report. A flood may come from
+/// thousands of networks.
 const FULL_NETWORKS_SHOWN: usize = 16;
 
 pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
@@ -44,8 +45,8 @@ pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
     render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
 }
 
-/// The screen for an operator of that role, with the group of servers as it was `seen`, and whether
-/// no majority has confirmed it.
+/// Renders the overview for a user with `role`. `seen` is the last observed Raft status, and
+/// `stale` is true if no quorum confirmed it.
 pub(super) fn render(
     server: &Server,
     (seen, stale): (&Group, bool),
@@ -80,7 +81,8 @@ fn boot_release(release: &Release) -> BootRelease {
     BootRelease { name: release.name.clone(), files: release.files.iter().map(file).collect() }
 }
 
-/// The part of the status that comes from the state. A server that answers here is not sealed.
+/// Builds the part of the overview that comes from the replicated state. `sealed` is always false,
+/// because a sealed server does not serve this RPC.
 pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     Overview {
         version: program::version(),
@@ -98,8 +100,8 @@ pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     }
 }
 
-/// Counts the nodes of a cluster, or all if `cluster` is empty, by role and phase. Machines that
-/// are not admitted have no role.
+/// Counts nodes by role and phase, in one cluster or in all if `cluster` is empty. Unapproved
+/// machines have no role.
 fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
     let counts_here =
@@ -117,14 +119,14 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     counts.into_iter().map(line).collect()
 }
 
-/// Tokens of both kinds that somebody could use now.
+/// Counts the enrolment and bootstrap tokens that are currently valid.
 fn tokens_live(state: &State, now_ms: u64) -> u32 {
     let enrolment = state.enrolment_tokens.values().filter(|token| token.standing(now_ms) == TokenStanding::Live);
     let bootstrap = state.bootstrap_tokens.values().filter(|token| token.is_live(now_ms));
     count(enrolment.count() + bootstrap.count())
 }
 
-/// When the CAs of the fleet and of its clusters expire.
+/// Returns the expiry times of the fleet's CAs and of each cluster's CAs.
 fn certificates(state: &State) -> Vec<CertificateExpiry> {
     let expiry = |name: String, ms: Option<u64>| CertificateExpiry { name, not_after: ms.and_then(timestamp) };
     let of_der = |name: String, der: &[u8]| expiry(name, not_after_ms(&CertificateDer::from(der)).ok());

@@ -1,4 +1,4 @@
-//! Names, ids and unique prefixes of ids as people type them.
+//! Resolves names, ids and unique id prefixes in user input to clusters and nodes.
 
 use muster_state::{
     ClusterId, NodeId, NodeName, State,
@@ -7,13 +7,13 @@ use muster_state::{
 
 use crate::operations::OperationError;
 
-/// Candidates that an error names: enough to see what went wrong.
+/// The maximum number of candidates listed in an ambiguity error.
 const CANDIDATES_SHOWN: usize = 8;
-/// The shortest prefix of an id. Names like `a1` or `db01` are hexadecimal too, and must not select
-/// another node or cluster by its id. The command line names this length in `client/find.rs`.
+/// The minimum length of an id prefix. Names such as `a1` or `db01` are also hexadecimal and must
+/// not match the id of another node or cluster. The CLI repeats this length in `client/find.rs`.
 const PREFIX_MIN: usize = 8;
 
-/// The cluster that is meant; `None` if there is none.
+/// Finds a cluster by name, id or unique id prefix. Returns `None` if nothing matches.
 pub(super) fn find_cluster<'a>(
     state: &'a State,
     field: &str,
@@ -29,7 +29,7 @@ pub(super) fn find_cluster<'a>(
     at_most_one(field, text, starting.collect(), name)
 }
 
-/// The cluster that is meant; empty for the only one there is.
+/// Resolves `text` to a cluster. An empty string selects the only cluster, if there is exactly one.
 pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Cluster, OperationError> {
     if text.is_empty() {
         let mut clusters = state.clusters.values();
@@ -45,8 +45,10 @@ pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
         .ok_or_else(|| OperationError::NotFound(format!("there is no cluster {text:?}; see `muster get clusters`")))
 }
 
-/// The id of the named cluster; the name is required. A full id is accepted even if the cluster
-/// does not exist: this may be a retry, whose stored reply the ledger still has.
+/// Resolves non-empty `text` to a cluster id.
+///
+/// A full id is accepted even if the cluster does not exist, because the request may be a retry
+/// whose reply is still in the state store.
 pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is needed: a cluster's name or id"));
@@ -58,8 +60,7 @@ pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<Clust
     }
 }
 
-/// The nodes that are meant: one by its id or a prefix of it, or those of a name, which each
-/// cluster may have once.
+/// Finds nodes by id, name or unique id prefix. A name can match one node in each cluster.
 pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Result<Vec<&'a Node>, OperationError> {
     if let Some(node) = state.nodes.get(&NodeId::from(text)) {
         return Ok(vec![node]);
@@ -73,13 +74,13 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
     let starting = from.map(|(_, node)| node).take_while(|node| node.id.as_str().starts_with(text));
     let mut found: Vec<&Node> = starting.collect();
     if let [only] = found[..] {
-        // The caller may have meant that host name or serial number.
+        // The prefix is ambiguous if it is also another node's hostname or serial number.
         found.extend(state.nodes.values().filter(|other| other.id != only.id && claims(other, text)));
     }
     Ok(at_most_one(field, text, found, describe)?.into_iter().collect())
 }
 
-/// The one node that is meant.
+/// Resolves `text` to exactly one node.
 pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Node, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(
@@ -91,8 +92,10 @@ pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
         .ok_or_else(|| OperationError::NotFound(format!("there is no node {text:?}; see `muster get nodes`")))
 }
 
-/// The id of the one node that is meant. A full id is accepted even if the node does not exist:
-/// this may be a retry, whose stored reply the ledger still has.
+/// Resolves `text` to the id of exactly one node.
+///
+/// A full id is accepted even if the node does not exist, because the request may be a retry whose
+/// reply is still in the state store.
 pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
     match node(state, field, text) {
         Ok(node) => Ok(node.id.clone()),
@@ -101,19 +104,21 @@ pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, 
     }
 }
 
-/// The nodes that a filter names, as far as they are known when it is parsed.
+/// A node selector in a filter, resolved when the filter is parsed.
 #[derive(Debug)]
 pub(super) enum Called {
-    /// These are meant.
+    /// The ids of the matching nodes.
     Known(Vec<NodeId>),
-    /// There is no such node. It may appear later, or be gone while its events are kept.
+    /// Text that matched no node. The node may appear later, or may have been removed while its
+    /// events are retained.
     Unknown(String),
 }
 
 impl Called {
-    /// Parses a node filter; `None` for an empty one. Text that is not a name or id is matched
-    /// against claimed host names and serial numbers. That is good enough for reading, but never
-    /// for a change.
+    /// Parses a node selector. Returns `None` if `text` is empty.
+    ///
+    /// Text that is not a name or id is matched against self-reported hostnames and serial numbers.
+    /// These are unverified, so use the result only for reads.
     pub(super) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {
@@ -124,7 +129,7 @@ impl Called {
         Ok((!text.is_empty()).then_some(called))
     }
 
-    /// Whether the filter matches the node with that id and name.
+    /// Checks whether the selector matches the node with this id and name.
     pub(super) fn means(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
         match self {
             Self::Known(ids) => ids.contains(id),
@@ -135,15 +140,15 @@ impl Called {
         }
     }
 
-    /// That node is meant, perhaps by what it claims.
+    /// Checks whether the selector matches `node` by id, name, hostname or serial number.
     pub(super) fn means_node(&self, node: &Node) -> bool {
         let is_claimed = matches!(self, Self::Unknown(text) if claims(node, text));
         is_claimed || self.means(&node.id, node.placement().map(|place| &place.name))
     }
 }
 
-/// Whether the machine gives `text` as its host name or serial number. Labels on machines print
-/// serial numbers in either case.
+/// Checks whether the node reports `text` as its hostname or serial number. Serial numbers are
+/// compared case-insensitively, because hardware labels use either case.
 fn claims(node: &Node, text: &str) -> bool {
     node.facts.hostname == text || node.facts.serial.eq_ignore_ascii_case(text)
 }

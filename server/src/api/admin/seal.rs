@@ -1,4 +1,4 @@
-//! The data keys.
+//! RPCs that show and rotate the data keys.
 
 use muster_proto::admin::v1::{DataKey, GetSealRequest, RotateDataKeyRequest, Seal};
 use muster_state::State;
@@ -24,7 +24,7 @@ pub(super) async fn rotate(server: &Server, request: Request<RotateDataKeyReques
     Ok(Response::new(server.ledger.read(shown)))
 }
 
-/// The data keys as the state knows them; never a key.
+/// Renders metadata about the data keys. The result never contains key material.
 fn shown(state: &State) -> Seal {
     let Some(fleet) = &state.fleet else { return Seal::default() };
     let count = |epoch: u32| state.secrets().filter(|(_, secret)| secret.sealed.epoch == epoch).count() as u64;

@@ -1,5 +1,5 @@
-//! Muster's own servers: who is one, who may become one, who leads; and backups, which one of them
-//! makes.
+//! RPCs for Muster's own servers: membership, leadership transfer, upgrades, Raft snapshots and
+//! backups.
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, BackupPart, CreateServerTokenRequest, FinishUpgradeRequest, ListServersRequest,
@@ -85,7 +85,7 @@ pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest
     let operator = caller::operator(&request)?.name;
     let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = changing(server, request)?;
     let command = RemoveServer { server: id, force, reason };
-    // With force it does not matter which servers answer, so the leader is not asked.
+    // A forced removal ignores which servers are reachable, so the leader is not queried.
     let seen = if force {
         server.ledger.status()
     } else {
@@ -112,7 +112,7 @@ pub(super) async fn transfer(
     }
     let to = server.ledger.read(|state| transfer_leader::choose(state, &seen, some(to))).map_err(of_operation)?;
     group::hand_over(server, to).await.map_err(of_operation)?;
-    // This server may not have heard of it yet.
+    // This server may not have observed the new leader yet.
     done(Status { leader: Some(to), term: server.ledger.status().term.max(seen.term + 1), ..seen })
 }
 
@@ -132,12 +132,12 @@ pub(super) async fn snapshot(
     Ok(Response::new(TakeSnapshotResponse { server_id: server.ledger.status().id, snapshot_index }))
 }
 
-/// The server as it is now.
+/// Renders the current state of server `id`.
 fn shown(server: &Server, id: u64) -> ServerView {
     server.ledger.read(|state| wire::render(state, &server.ledger.status(), id))
 }
 
-/// Commits the release of a backup, then streams it in parts.
+/// Commits a record of the backup to the Raft log, then streams the backup in chunks.
 pub(super) async fn take_backup(
     server: &Server,
     request: Request<TakeBackupRequest>,

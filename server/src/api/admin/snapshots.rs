@@ -1,4 +1,5 @@
-//! Snapshots of etcd. All work is done inside the streams: it can take longer than a call may.
+//! RPCs that take and export etcd snapshots. The work runs inside the response stream, because it
+//! can exceed the RPC timeout.
 
 use muster_proto::admin::v1::{
     BackupPart, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest, backup_part::Part,
@@ -51,7 +52,7 @@ pub(super) fn export(
     }))
 }
 
-/// Sends a backup's reader the newest snapshot of each cluster that some server gives.
+/// Adds each cluster's newest available etcd snapshot to a backup stream, or reports it as missing.
 pub(super) async fn enclose(server: &Server, all: ClusterSnapshots, reader: &Reader<BackupPart>) -> Result<(), Gone> {
     let part = |part| BackupPart { part: Some(part) };
     'clusters: for (cluster, snapshots) in all {
@@ -75,7 +76,7 @@ async fn or_fail<T: Send + 'static>(piece: anyhow::Result<Vec<u8>>, reader: &Rea
     }
 }
 
-/// The cluster, on a voter.
+/// Resolves `name` to a cluster id. Fails if this server is not a voter.
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
     server.keys().map_err(|error| of_operation(error.into()))?;
     server.ledger.read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone())).map_err(of_operation)

@@ -1,4 +1,5 @@
-//! Streams to operators: bounded, and over when the reader is gone or the server stops.
+//! Bounded response streams for the admin API. A stream ends when the client disconnects or the
+//! server stops.
 
 use std::{pin::Pin, time::Duration};
 
@@ -9,53 +10,53 @@ use tonic::{Code, Response, Status};
 
 use crate::api::status::with_reason;
 
-/// The queue to one reader's connection, about one terminal page. Items are produced only when
-/// there is room, so a slow reader does not make memory grow.
+/// The capacity of the queue to one client, about one terminal page. Items are produced only when
+/// there is room, so a slow client cannot increase memory use.
 const TO_READER: usize = 64;
 
-/// How long a watch waits for a reader that takes nothing.
+/// How long a watch waits for a stalled client before it ends the stream.
 const READER_WITHIN: Duration = Duration::from_secs(30);
 
-/// A stream as tonic takes it.
+/// A boxed response stream, as tonic requires.
 pub(super) type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-/// The sending end of a stream.
+/// The sending half of a response stream.
 pub(super) struct Reader<T> {
     out: mpsc::Sender<Result<T, Status>>,
 }
 
-/// The reader is gone.
+/// The error returned when the stream to the client has ended.
 #[derive(Debug)]
 pub(super) struct Gone;
 
 impl<T: Send + 'static> Reader<T> {
-    /// Sends one item once there is room.
+    /// Sends one item, waiting for room in the queue.
     pub(super) async fn send(&self, item: T) -> Result<(), Gone> {
         self.out.send(Ok(item)).await.map_err(|_| Gone)
     }
 
-    /// The same, but a reader that makes no room in time is cut off. The reason is the last thing
-    /// that it reads.
+    /// Sends one item, or ends the stream with a `TooSlow` error if the queue stays full for
+    /// `READER_WITHIN`.
     pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), Gone> {
         timeout(READER_WITHIN, self.send(item)).await.unwrap_or_else(|_| {
             let why = format!("this reader took nothing for {READER_WITHIN:?}; watch again from your last revision");
-            // Spawned, not awaited, so that the feed's memory is freed now and not when the reader
-            // reads.
+            // Spawned instead of awaited, so that the producer's memory is freed now and not when
+            // the client resumes reading.
             let reader = Self { out: self.out.clone() };
             tokio::spawn(async move { reader.fail(with_reason(Code::ResourceExhausted, why, "TooSlow")).await });
             Err(Gone)
         })
     }
 
-    /// Ends the stream with a reason.
+    /// Ends the stream with an error status.
     pub(super) async fn fail(&self, status: Status) -> Gone {
         let _ = self.out.send(Err(status)).await;
         Gone
     }
 }
 
-/// Starts a stream that `feed` fills. The feed is dropped as soon as the reader is gone or the
-/// server stops.
+/// Starts a response stream whose items are produced by `feed`. The `feed` future is dropped as
+/// soon as the client disconnects or the server stops.
 pub(super) fn start<T, F>(stopping: &CancellationToken, feed: impl FnOnce(Reader<T>) -> F) -> Response<Streamed<T>>
 where
     T: Send + 'static,
@@ -85,7 +86,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stream_ends_when_its_feed_does() {
+    async fn stream_ends_when_producer_finishes() {
         let feed = |reader: Reader<u8>| async move { reader.send(7).await };
         let mut stream = start(&CancellationToken::new(), feed).into_inner();
         assert!(matches!(stream.next().await, Some(Ok(7))));
@@ -93,7 +94,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_ends_when_the_server_stops_though_nothing_happens() {
+    async fn idle_stream_ends_when_server_stops() {
         let stopping = CancellationToken::new();
         let mut stream = start::<u8, _>(&stopping, |reader| async move {
             pending::<()>().await;
@@ -107,7 +108,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reader_that_takes_nothing_is_cut_off_and_then_reads_why() {
+    async fn stalled_client_is_disconnected_with_too_slow_error() {
         let (alive, ended) = tokio::sync::oneshot::channel::<()>();
         let stream = start(&CancellationToken::new(), |reader| async move {
             let _alive = alive;
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_feed_is_dropped_when_its_reader_is_gone_though_nothing_happens() {
+    async fn idle_producer_is_dropped_when_client_disconnects() {
         let (alive, ended) = tokio::sync::oneshot::channel::<()>();
         let stream = start::<u8, _>(&CancellationToken::new(), |_reader| async move {
             let _alive = alive;

@@ -1,4 +1,4 @@
-//! The service over a real ledger: what operators do, see, and never see.
+//! Tests of the admin service against a real state store.
 
 mod backup;
 mod changes;

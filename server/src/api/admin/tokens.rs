@@ -1,4 +1,4 @@
-//! Tokens of both kinds, and plain join lines.
+//! RPCs for enrolment and bootstrap tokens, and for plain `kubeadm join` commands.
 
 use muster_proto::admin::v1::{
     CreateJoinCommandRequest, CreateTokenRequest, JoinCommand, ListTokensRequest, RenewTokenRequest,
@@ -24,10 +24,10 @@ use crate::{
     operations::{OperationError, Server, join_command as join},
 };
 
-/// How long a join line works where nothing was said.
+/// The default lifetime of a join command.
 const JOIN_TTL_DEFAULT_MS: u64 = 2 * 3600 * 1000;
-/// The longest lifetime of a join line: kubeadm's own default for tokens. Anybody who saw the
-/// terminal knows the line.
+/// The maximum lifetime of a join command, equal to kubeadm's default token TTL. It is limited
+/// because anyone who sees the terminal can use the command.
 const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
 pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
@@ -46,13 +46,13 @@ pub(super) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcR
     Ok(Response::new(TokenList { items: ids.iter().filter_map(|id| find(server, id)).collect() }))
 }
 
-/// The tokens of a cluster, or all.
+/// Returns the ids of a cluster's tokens, or of all tokens if `cluster` is `None`.
 pub(super) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
     let of_cluster = |id: &ClusterId| cluster.is_none_or(|cluster| cluster == id);
     let enrolment = state.enrolment_tokens.values().filter(|token| of_cluster(&token.cluster));
     let bootstrap = state.bootstrap_tokens.values().filter(|token| of_cluster(&token.cluster));
     let tokens = enrolment.map(|token| &token.id).chain(bootstrap.map(|token| &token.id));
-    // Those of servers belong to no cluster.
+    // Server tokens do not belong to a cluster.
     let servers = state.server_tokens.keys().filter(|_| cluster.is_none());
     tokens.chain(servers).cloned().collect()
 }
@@ -79,8 +79,8 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     Ok(Response::new(view(server, &id)))
 }
 
-/// The line is built again for a retry, because no reply with a secret is stored. A retry finds the
-/// first call's token.
+/// Creates a join command. A retry rebuilds the command from the first call's token, because
+/// replies that contain secrets are not stored.
 pub(super) async fn join_command(
     server: &Server,
     request: Request<CreateJoinCommandRequest>,
@@ -133,12 +133,13 @@ fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> 
     server.ledger.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
 }
 
-/// The token as it is now; its id alone if it is gone.
+/// Renders the token's current state, or only its id if the token no longer exists.
 fn view(server: &Server, id: &TokenId) -> Token {
     find(server, id).unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })
 }
 
-/// The token as it is now. One short read each: there may be a hundred thousand.
+/// Renders the token with this id, if it exists. Each token uses its own short read, because there
+/// may be 100,000 of them.
 pub(super) fn find(server: &Server, id: &TokenId) -> Option<Token> {
     let now_ms = server.ledger.now_ms();
     server.ledger.read(|state| {
@@ -154,21 +155,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_join_lines_role_is_one_of_two_or_left_to_the_cluster_file() {
+    fn join_role_is_optional_and_validated() {
         assert_eq!(join_role("").unwrap(), None);
         assert_eq!(join_role("control-plane").unwrap(), Some(Role::ControlPlane));
         assert!(join_role("master").unwrap_err().to_string().contains("control-plane, worker"));
     }
 
     #[test]
-    fn a_join_line_discovers_by_token_unless_said_otherwise() {
+    fn join_discovery_defaults_to_token() {
         assert_eq!(join_discovery("").unwrap(), join::Discovery::Token);
         assert_eq!(join_discovery("https-embedded").unwrap(), join::Discovery::HttpsEmbedded);
         assert!(join_discovery("http").unwrap_err().to_string().contains("token, https, https-embedded"));
     }
 
     #[test]
-    fn a_join_line_lives_two_hours_and_never_longer_than_a_day() {
+    fn join_ttl_defaults_to_2_hours_and_is_capped_at_24() {
         assert_eq!(join_ttl(0).unwrap(), 2 * 3600 * 1000);
         assert_eq!(join_ttl(24 * 3600).unwrap(), 24 * 3600 * 1000);
         for long in [24 * 3600 + 1, u64::MAX] {

@@ -1,10 +1,12 @@
-//! `Watch`: the fleet as it is, then what changes in it. `docs/watch.md` has the contract.
+//! The `Watch` RPC, which streams the fleet's current state and then its changes. `docs/watch.md`
+//! describes the contract.
 //!
-//! A watch works in rounds. Each round looks at what the journal names, which is how nodes are
-//! followed and how removals are known after a break. What is shown of the other kinds also changes
-//! with time, or with other records. So those are looked at as a whole, and sent where they differ
-//! from what was sent last. Nothing queues up for a reader: a thing is rendered when its turn
-//! comes.
+//! A watch runs in rounds. Each round first checks the objects named in the journal. This tracks
+//! nodes, and finds the removals that a resuming client missed. Views of the other kinds also
+//! depend on the time or on other records, so each round rescans those kinds and sends the objects
+//! that differ from the last version sent.
+//!
+//! Updates are not queued per client: an object is rendered just before it is sent.
 
 mod scope;
 
@@ -32,22 +34,23 @@ use crate::{
 };
 use scope::{Group, Scope};
 
-/// Shortest time between two rounds: a thousand changes a second wake a watch ten times.
+/// The minimum interval between rounds, so that a watch wakes at most 10 times per second.
 const PACE: Duration = Duration::from_millis(100);
-/// The longest time between two rounds, and between two checks of the group of servers. No log
-/// entry says that a token has expired or that a server is silent.
+/// The maximum interval between rounds, and between checks of the Raft group. Polling is needed
+/// because no log entry is written when a token expires or a server becomes unreachable.
 const TICK: Duration = Duration::from_millis(500);
-/// A group that takes longer to confirm the state is shown as without a majority. A fail-over takes
-/// about a second.
+/// How long to wait for a quorum to confirm the state before reporting it as stale. A failover
+/// takes about 1 s.
 const MAJORITY_WITHIN: Duration = Duration::from_secs(3);
-/// `Synced` is sent again after so long without one.
+/// The interval at which an idle watch repeats `Synced`.
 const HEARTBEAT: Duration = Duration::from_secs(2);
-/// After a scan of a whole kind, the next one waits this many times as long as the scan took. So a
-/// long list takes a twentieth of a core, and a short one is followed without delay.
+/// The pause after a full scan of a kind, as a multiple of the scan's duration. A long list
+/// therefore uses about 5% of a core, and a short one is tracked without delay.
 const REST_FACTOR: u32 = 20;
-/// The longest of those rests.
+/// The maximum pause between full scans of a kind.
 const REST_MAX: Duration = Duration::from_secs(5);
-/// The most removed things that a watch remembers, so as not to report them twice; a few MiB.
+/// The maximum number of removed objects that a watch remembers to avoid reporting them twice. They
+/// take a few MiB.
 const GONE_MAX: usize = 50_000;
 
 pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<Streamed<WatchResponse>> {
@@ -63,7 +66,8 @@ pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResul
 async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResponse>) -> Result<(), Gone> {
     let server = scope.server.clone();
     if revision.is_some() && server.ledger.journal().since(revision).1.is_none() {
-        // The server that sent it may be ahead of this one. Without a majority the list comes anew.
+        // The revision may come from a server that is ahead of this one, so try to catch up.
+        // Without a quorum, the full list is sent again.
         let _ = server.ledger.confirm().await;
         sleep(PACE).await;
     }
@@ -75,7 +79,7 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResp
     let group = watch::Sender::new(if shows_servers { look().await } else { (server.ledger.status(), false) });
     let gone = revision.map(|_| BTreeSet::new());
     let feed = Feed { scope, reader, revision, sent: BTreeMap::new(), gone, rests: BTreeMap::new(), synced: None };
-    // Beside the rounds: a leader that does not answer must not hold them up.
+    // Poll concurrently with the rounds, so that an unresponsive leader does not delay them.
     let looking = async {
         loop {
             sleep(TICK).await;
@@ -88,20 +92,21 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResp
     }
 }
 
-/// What one reader was sent.
+/// The state of one watch, including what its client has been sent.
 struct Feed {
     scope: Scope,
     reader: Reader<WatchResponse>,
-    /// The reader has all that the journal names up to here.
+    /// The journal revision up to which the client has all changes.
     revision: Option<Revision>,
-    /// A digest of what was sent last of each thing: ten thousand nodes themselves would be 30 MiB.
+    /// A digest of the last version sent of each object. Storing 10,000 nodes in full would take 30
+    /// MiB.
     sent: BTreeMap<(Kind, String), [u8; 32]>,
-    /// Only after a break, when the reader may have things that this watch never sent: those that
-    /// it is known not to have.
+    /// The objects that the client is known not to have. Set only for a resumed watch, whose client
+    /// may hold objects that this watch never sent.
     gone: Option<BTreeSet<(Kind, String)>>,
-    /// Until when each kind rests.
+    /// The earliest time of the next full scan of each kind.
     rests: BTreeMap<Kind, Instant>,
-    /// When `Synced` was sent, if nothing was sent since.
+    /// When `Synced` was last sent, or `None` if a change has been sent since.
     synced: Option<Instant>,
 }
 
@@ -109,8 +114,8 @@ impl Feed {
     async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), Gone> {
         loop {
             let mut changes = self.scope.server.ledger.watch(|_| true);
-            // After the watch has begun: an entry that it misses has this time to reach the
-            // journal.
+            // Sleep after subscribing, so that an entry which the subscription missed has time to
+            // reach the journal.
             if !self.rests.is_empty() {
                 sleep(PACE).await;
             }
@@ -123,7 +128,7 @@ impl Feed {
     }
 
     async fn round(&mut self, group: &Group) -> Result<(), Gone> {
-        // Before any look at the state, which holds at least that much.
+        // Read the revision first, so that the state is at least as new as the revision.
         let (revision, entries) = self.scope.server.ledger.journal().since(self.revision);
         let is_reset = entries.is_none();
         if is_reset {
@@ -143,7 +148,8 @@ impl Feed {
                 for id in self.scope.ids(kind, group, is_reset) {
                     self.look_at((kind, id), group).await?;
                 }
-                // The first look sends everything, and takes as long as the reader does.
+                // The first scan sends everything, so its duration depends on the client and is
+                // ignored.
                 let took = if self.rests.contains_key(&kind) { began.elapsed() } else { Duration::ZERO };
                 self.rests.insert(kind, Instant::now() + (took * REST_FACTOR).min(REST_MAX));
             }
@@ -157,9 +163,9 @@ impl Feed {
         Ok(())
     }
 
-    /// Tells the reader of one thing, unless it has that already.
+    /// Sends the update or removal of one object, unless the client already has it.
     async fn look_at(&mut self, key: (Kind, String), group: &Group) -> Result<(), Gone> {
-        // Yield now and then: ten thousand checks that send nothing must not block the thread.
+        // Yield periodically: 10,000 checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;
         let (kind, id) = (key.0.into(), key.1.clone());
         if let Some(item) = self.scope.view(key.0, &id, group) {

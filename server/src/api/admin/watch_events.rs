@@ -1,4 +1,4 @@
-//! Events as they happen: each once, in order, none left out.
+//! Streams events as they occur, exactly once and in order.
 
 use muster_proto::admin::v1::{Event, ListEventsRequest};
 use muster_state::Change;
@@ -19,9 +19,9 @@ pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> Rpc
 }
 
 async fn feed(server: Server, filter: Filter, mut after: u64, reader: Reader<Event>) -> Result<(), Gone> {
-    // Watch before the first read, so that no event falls between the two.
+    // Subscribe before the first read, so that no event is missed between the two.
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Event(_)));
-    // A gap before the first page is no error: those events were gone before the watch began.
+    // A gap before the first page is not an error: those events were pruned before the watch began.
     let mut promised = false;
     loop {
         let page = server.ledger.read(|state| Page::of(state, &filter, after));

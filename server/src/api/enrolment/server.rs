@@ -1,5 +1,5 @@
-//! A server asks to join the fleet's servers, and waits on the same stream until an operator
-//! decides.
+//! Handles a server's request to join the fleet. The stream stays open until a user approves or
+//! removes the server.
 
 use muster_proto::enrolment::v1::{
     EnrolRequest, JoinServerResponse, Refused, ServerPending, join_server_response::Message as ResponseMessage,
@@ -17,7 +17,7 @@ use crate::{
 
 type JoinServerSender = mpsc::Sender<Result<JoinServerResponse, Status>>;
 
-/// Runs the whole conversation and returns its final response.
+/// Runs the join exchange and returns its final response.
 pub(super) async fn conversation(
     server: &Server,
     strangers: &Strangers,
@@ -45,8 +45,8 @@ pub(super) async fn conversation(
     })
 }
 
-/// Returns the key fingerprint for the operator to compare while the server is pending, or `None`
-/// once it is approved. Fails if it was removed.
+/// Returns the key fingerprint for the user to verify while the server is pending, or `None` once
+/// it is approved. Fails if the server was removed.
 fn waits(server: &Server, id: u64) -> Result<Option<String>, End> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     match record.standing {
@@ -56,7 +56,7 @@ fn waits(server: &Server, id: u64) -> Result<Option<String>, End> {
     }
 }
 
-/// The last answer to a host that is not let in.
+/// Builds the final response for a rejected server.
 pub(super) fn refusal(refused: Refused) -> JoinServerResponse {
     answer(ResponseMessage::Refused(refused))
 }

@@ -1,8 +1,8 @@
-//! Limits what unapproved callers can cost this server: bytes in the log per network, and streams
+//! Limits the resources that unapproved clients can use: Raft log bytes per network, and streams
 //! per key.
 //!
-//! Absent on purpose: any decision about who is admitted. Nothing here is replicated, and every
-//! refusal is retryable.
+//! These limits never decide whether a client is approved. They are not replicated, and every
+//! rejection is retryable.
 
 use std::{
     collections::HashMap,
@@ -22,18 +22,18 @@ use crate::{
     web::places::{ConnectionSlot, ConnectionSlots},
 };
 
-/// KiB of statements that one network may send in a burst. A normal statement is under 1 KiB, so
-/// every machine that may wait from there can ask four times.
+/// The KiB of statements that one network may send in a burst. A typical statement is under 1 KiB,
+/// so each machine that may be pending from that network can send 4.
 const BURST_KIB: u32 = 2_048;
-/// The refill time per KiB. A queue that an operator has emptied can fill again in a minute.
+/// The time to refill 1 KiB. At this rate, an emptied approval queue can fill again in 1 minute.
 const EACH_KIB: Duration = Duration::from_millis(125);
-/// Maximum networks with their own bucket. While that many are in use, all other networks share
-/// one.
+/// The maximum number of networks with their own bucket. Additional networks share one bucket.
 const NETWORKS_MAX: usize = 4_096;
-/// Maximum streams per pending key: the current one, and a dead one that has not been noticed yet.
+/// The maximum number of streams per pending key: the current one, and a dead one that has not been
+/// detected yet.
 const STREAMS_PER_KEY_MAX: usize = 2;
 
-/// The resources that unapproved callers use.
+/// The rate and stream limits for unapproved clients.
 pub(super) struct Strangers {
     // Locked only for a map operation, never across an await.
     rates: Mutex<Rates>,
@@ -42,20 +42,22 @@ pub(super) struct Strangers {
 
 impl Default for Strangers {
     fn default() -> Self {
-        // The listener bounds how many there are in all.
+        // The listener limits the total number of streams.
         Self { rates: Mutex::default(), streams: ConnectionSlots::new(usize::MAX, STREAMS_PER_KEY_MAX) }
     }
 }
 
 impl Strangers {
-    /// As [`Self::count`], unless the machine presents a live token, or a node's identity key or
-    /// lasting key. A caller that does not hold that token or key fails the signature check before
+    /// Applies [`Self::count`] unless the machine presents a valid token, or a node's identity key
+    /// or device key.
+    ///
+    /// A client that does not really hold that token or key fails the signature check before
     /// anything is written.
     pub(super) fn count_machine(&self, server: &Server, from: &str, proof: &Proof, claims: &Claims) -> Result<(), End> {
         if names_live_token(server, proof) || names_node(server, claims) { Ok(()) } else { self.count(from, proof) }
     }
 
-    /// Counts a statement against its network, or refuses it.
+    /// Charges a statement to its network's rate limit. Fails if the limit is exhausted.
     pub(super) fn count(&self, from: &str, proof: &Proof) -> Result<(), End> {
         let bytes = proof.statement.len() + proof.token.as_ref().map_or(0, |token| token.id.len());
         let mut rates = self.rates.lock();
@@ -65,7 +67,7 @@ impl Strangers {
         Err(later("too many ask from this network without a good token; asking again later"))
     }
 
-    /// As [`Self::waits`], if that machine is not admitted yet.
+    /// Reserves a stream slot with [`Self::waits`] if the machine is not yet approved.
     pub(super) fn machine_waits(
         &self,
         server: &Server,
@@ -77,7 +79,8 @@ impl Strangers {
         key.map(|key| self.waits(key)).transpose()
     }
 
-    /// Counts a stream of that key until the value is dropped, or refuses it.
+    /// Reserves a stream slot for `key` until the returned guard is dropped. Fails if the key has
+    /// too many streams.
     pub(super) fn waits(&self, key: Digest) -> Result<ConnectionSlot<(), Digest>, End> {
         self.streams
             .take_for(key)
@@ -98,7 +101,7 @@ fn names_live_token(server: &Server, proof: &Proof) -> bool {
     })
 }
 
-/// The fingerprint of the key in a PKCS#10, if that can be read.
+/// Returns the fingerprint of the key in a PKCS#10 CSR, or `None` if the CSR is malformed.
 pub(super) fn key_of(csr: &[u8]) -> Option<Digest> {
     CertificateRequest::parse(csr).ok().map(|request| Digest(*request.pin().as_bytes()))
 }
@@ -118,6 +121,8 @@ fn names_node(server: &Server, claims: &Claims) -> bool {
 struct Rates(HashMap<Option<IpAddr>, Instant>);
 
 impl Rates {
+    /// Adds `bytes` to the network's bucket, or returns `false` if the bucket is full.
+    ///
     /// A bucket that is not full accepts a statement of any size, so that small statements cannot
     /// starve a large one.
     fn take(&mut self, network: Option<IpAddr>, bytes: usize, now: Instant) -> bool {
@@ -143,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_gets_a_burst_and_then_a_rate_whatever_another_has_taken() {
+    fn each_network_has_independent_burst_and_rate() {
         let (mut rates, now) = (Rates::default(), Instant::now());
         assert_eq!(taken(&mut rates, 1, 600, now), 2_048);
         assert_eq!(taken(&mut rates, 2, 16_000, now), 128);
@@ -152,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn networks_beyond_the_table_count_as_one_until_others_have_recovered() {
+    fn networks_beyond_table_limit_share_one_bucket() {
         let (mut rates, now) = (Rates::default(), Instant::now());
         assert!((10_u32..).take(NETWORKS_MAX).all(|network| rates.take(Some(network.to_be_bytes().into()), 1, now)));
         assert_eq!([1, 2].map(|network| taken(&mut rates, network, 16_000, now)), [128, 0]);

@@ -1,4 +1,4 @@
-//! The instruction of a node as a voter makes it: with what its open steps need, sealed to the
+//! Builds a node's instruction on a voter, including the payloads of its open steps, sealed to the
 //! node's key.
 
 use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
@@ -16,27 +16,30 @@ use crate::{
     peers::backend::SignError,
 };
 
-/// What a node must do now, and what is needed to finish it for the wire.
+/// A node's current instruction, and the data needed to build its wire message.
 pub(super) struct Current {
     pub(super) instruction: Instruction,
     revision: u64,
     sealing_key: Bytes,
 }
 
-/// The instruction of a node that shows this key. `None` if it is not a key of that node, or the
-/// node was not admitted.
+/// Returns the node's current instruction, or `None` if `key` does not belong to the node or the
+/// node is not approved.
 pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Current> {
-    // A renewal moves the identity on; the old key is then no longer this node's.
+    // After a renewal, the old key no longer belongs to the node.
     let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
     let (revision, sealing_key) = (node.revision, node.identity.sealing_key.clone());
     Some(Current { instruction: instruction::of(state, id)?, revision, sealing_key })
 }
 
-/// The instruction as the node gets it. A step whose payload can't be made has failed: the rest
-/// goes out, and reports still come in.
+/// Builds the wire message for an instruction, with sealed payloads.
+///
+/// A step whose payload cannot be built has failed and is sent as closed. The other steps are still
+/// sent, and reports are still accepted.
 ///
 /// # Errors
-/// [`SignError::Moved`] if the state has gone on meanwhile; [`SignError::Unavailable`].
+/// Returns [`SignError::Moved`] if the state changed in the meantime, or [`SignError::Unavailable`]
+/// if the request cannot be served now.
 pub(super) async fn finish(
     server: &Server,
     (node, key): (&NodeId, Digest),
@@ -55,8 +58,8 @@ pub(super) async fn finish(
     Ok(message)
 }
 
-/// The release must commit first. Only then is anything decrypted, and sealed again to this node's
-/// key.
+/// Commits the release of a step's payload, and only then decrypts the payload and seals it to the
+/// node's key.
 async fn released(
     server: &Server,
     (node, key): (&NodeId, Digest),

@@ -1,7 +1,7 @@
-//! The queue of messages to one agent.
+//! The queue of outgoing messages to one agent.
 //!
-//! The channel of futures allocates for each message. That of tokio holds 800 bytes even when it is
-//! empty, and each of ten thousand streams has one.
+//! It uses the `futures` channel, which allocates per message. Tokio's channel takes 800 bytes even
+//! when empty, and each of 10,000 streams has a queue.
 
 use std::future::poll_fn;
 
@@ -11,25 +11,26 @@ use parking_lot::Mutex;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::Status;
 
-/// Messages that may wait. Instructions are built from the latest state when there is room, so a
-/// slow agent gets the latest one and the queue does not grow.
+/// The queue capacity. Instructions are built from the latest state when there is room, so a slow
+/// agent gets the latest one and the queue does not grow.
 const WAITING_MAX: usize = 8;
 
 /// A message, or the error that ends the stream.
 type Item = Result<ServerMessage, Status>;
 
-/// The sending end. Only one task may wait on it.
+/// The sending half of the queue. Only one task may wait on it.
 pub(super) struct Outbox {
-    // Both are locked for one poll only.
+    // Each mutex is held for a single poll.
     queue: Mutex<mpsc::Sender<Box<Item>>>,
-    /// Sends nothing. Its receiver is dropped with that of the queue.
+    /// Detects that the response stream was dropped. It never sends; its receiver is dropped with
+    /// the queue's receiver.
     open: Mutex<oneshot::Sender<()>>,
 }
 
 impl Outbox {
-    /// An empty queue, and the response that reads it.
+    /// Creates an empty queue and the response stream that reads from it.
     pub(super) fn new() -> (Self, impl Stream<Item = Item>) {
-        // The channel adds one place for its sender.
+        // The channel adds one slot for its sender.
         let (queue, items) = mpsc::channel(WAITING_MAX - 1);
         let (open, guard) = oneshot::channel();
         let response = items.map(move |item: Box<Item>| {
@@ -39,18 +40,18 @@ impl Outbox {
         (Self { queue: Mutex::new(queue), open: Mutex::new(open) }, response)
     }
 
-    /// Waits for room, and adds the item. Fails once the response is dropped.
+    /// Waits for room and enqueues the item. Fails once the response stream is dropped.
     pub(super) async fn send(&self, item: Box<Item>) -> Result<(), Status> {
         let room = poll_fn(|cx| self.queue.lock().poll_ready(cx)).await;
         room.and_then(|()| self.queue.lock().start_send(item)).map_err(|_| Status::cancelled("the agent is gone"))
     }
 
-    /// Ends the response with this error, if there is room now.
+    /// Ends the response stream with `error`, unless the queue is full.
     pub(super) fn try_end(&self, error: Status) {
         let _ = self.queue.lock().try_send(Box::new(Err(error)));
     }
 
-    /// Waits until the response is dropped.
+    /// Waits until the response stream is dropped.
     pub(super) async fn closed(&self) {
         poll_fn(|cx| self.open.lock().poll_canceled(cx)).await;
     }
@@ -62,13 +63,13 @@ mod tests {
 
     use super::*;
 
-    /// Sends until the queue is full, and returns how many messages it took.
+    /// Sends until the queue is full, and returns the number of messages accepted.
     fn fill(outbox: &Outbox) -> usize {
         (0..100).map_while(|_| outbox.send(Box::new(Ok(ServerMessage::default()))).now_or_never()?.ok()).count()
     }
 
     #[tokio::test]
-    async fn a_full_queue_takes_one_message_for_each_that_is_read_and_loses_none_at_its_end() {
+    async fn outbox_applies_backpressure_and_drains_on_drop() {
         let (outbox, mut response) = Outbox::new();
         assert_eq!(fill(&outbox), WAITING_MAX);
         outbox.try_end(Status::unavailable("no room"));
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_dropped_response_ends_each_wait() {
+    async fn dropping_response_wakes_all_waiters() {
         let (outbox, response) = Outbox::new();
         fill(&outbox);
         assert!(outbox.closed().now_or_never().is_none());

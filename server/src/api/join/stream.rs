@@ -1,4 +1,4 @@
-//! One node's stream: the latest instruction down, reports up.
+//! Serves one agent's stream: sends the node's latest instruction and records the agent's reports.
 
 mod safety;
 
@@ -36,39 +36,39 @@ use crate::{
     web::metrics::{self, AuthenticationFailure},
 };
 
-/// A stream that ends after this long without a sign of the agent has ended by silence. The server
-/// waits twice as long for the answer to a ping.
+/// The inactivity after which a broken stream is classified as silent instead of closed. The server
+/// waits twice as long for a ping response.
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 
-/// The messages from the agent.
+/// The inbound message stream from the agent.
 type Up = Box<Streaming<AgentMessage>>;
 
-/// A node's stream, and what serves it.
+/// The state of one agent's stream.
 pub(super) struct NodeStream {
     pub(super) server: Arc<Server>,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
     pub(super) out: Outbox,
-    /// The id of this run of the agent.
+    /// The id of this run of the agent process.
     pub(super) instance: u64,
     pub(super) heard: LastHeard,
-    /// The index of the log position that was sent last.
+    /// The index of the last log position sent to the agent.
     pub(super) sent_index: AtomicU64,
 }
 
 impl NodeStream {
-    /// Confirms the agent's identity and records its hello in one command, so that a thousand
-    /// agents that reconnect at once cost only one command each.
+    /// Confirms the agent's identity and records its hello in a single Raft command, which keeps a
+    /// mass reconnect at one command per agent.
     async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
         let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.command_of(*hello)? };
         self.record(command).await.map_err(|error| super::of_identity(error.into()))?;
-        // A copied key is noticed by its use, and locks the node.
+        // Recording the hello may have detected a copied key and locked the node.
         let locked = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
         locked.map_or(Ok(()), |reason| Err(status::of_propose(Refusal::Locked(reason).into())))
     }
 
-    /// Proposes the first hello, in its short form if it says nothing new.
+    /// Proposes the stream's first hello, using the short form if nothing has changed.
     async fn record(&self, hello: RecordHello) -> Result<(), ProposeError> {
         let ledger = &self.server.ledger;
         let Some(same) = ledger.read(|state| RecordSameHello::of(&hello, state)) else {
@@ -90,7 +90,7 @@ impl NodeStream {
             facts,
             preflight,
             rehearsed: hello.rehearsed,
-            // A newer agent may know more than this server.
+            // A newer agent may support job kinds that this server does not.
             job_kinds: hello.job_kinds.iter().filter_map(|word| word.parse::<JobKind>().ok()).collect(),
             stream: Some(self.attachment()),
             key: None,
@@ -98,13 +98,13 @@ impl NodeStream {
         })
     }
 
-    /// The fleet believes that the agent is attached by this stream.
+    /// Checks whether the state records this stream as the agent's current connection.
     fn is_recorded(&self) -> bool {
         let at = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.attached);
         at == Some(self.attachment())
     }
 
-    /// How a stream ended that neither side has ended with a word.
+    /// Classifies a stream that ended without a goodbye or an error status.
     fn broken(&self) -> StreamEnd {
         if self.heard.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
     }
@@ -119,14 +119,14 @@ impl NodeStream {
     }
 }
 
-/// Receives the result of attaching.
+/// The channel that reports whether the agent was attached.
 type Began = oneshot::Sender<Result<(), Status>>;
 
-/// Records the attachment, serves the stream to its end, and records the detachment. `began` gets
-/// the result of attaching.
+/// Records the agent's connection, serves the stream until it ends, and records the disconnection.
+/// Sends the result of the first step to `began`.
 ///
-/// Each agent costs the size of this future, which has room for its arguments twice. So they are
-/// boxed, and so is whatever holds a message or proposes a command.
+/// Each connected agent costs the size of this future, which stores its arguments twice. The
+/// arguments are therefore boxed, as is every future that holds a message or proposes a command.
 pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: Up, began: Began) {
     let attached = Box::pin(stream.attach(hello)).await;
     let is_attached = attached.is_ok();
@@ -136,8 +136,8 @@ pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: 
         stream.session.take_place();
         how = serve(&stream, from_agent).await;
     }
-    // A stopping server skips this. Its next start detaches all its streams, and most of its agents
-    // are attached elsewhere by then.
+    // A stopping server skips this. It marks all its streams as ended at its next start, when most
+    // of its agents have moved to other servers.
     if stream.is_recorded() && !stream.server.stopping.is_cancelled() {
         let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment(), how };
         if let Err(err) = Box::pin(stream.server.ledger.propose(ended)).await {
@@ -146,8 +146,8 @@ pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: 
     }
 }
 
-/// Serves the stream until either side ends it, a newer stream of the node takes over, or its
-/// identity is gone.
+/// Serves the stream until either side ends it, a newer stream of the node replaces it, or the
+/// node's identity is no longer accepted.
 async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
@@ -166,7 +166,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
         tokio::select! {
             () = out.closed() => return stream.broken(),
             () = server.stopping.cancelled() => {
-                // The agent goes to the next server, or comes back to this one.
+                // The agent reconnects to another server, or to this one later.
                 out.try_end(Status::unavailable("the server is stopping"));
                 return StreamEnd::Unseen;
             }
@@ -181,7 +181,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
             message = next_message(&mut from_agent) => {
                 let Some(message) = message else { return stream.broken() };
-                // A newer agent may say what this server does not know.
+                // A newer agent may send message types that this server does not support.
                 let Some(message) = message else { continue };
                 if let FromAgent::Goodbye(Goodbye { finished }) = *message {
                     return if finished { StreamEnd::Finished } else { StreamEnd::Stopped };
@@ -196,21 +196,22 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
     }
 }
 
-/// The content of the next message, boxed; `None` once the stream has ended or broken.
+/// Receives the next message. Returns `None` once the stream has ended or failed, and `Some(None)`
+/// for an unknown message type.
 async fn next_message(from_agent: &mut Up) -> Option<Option<Box<FromAgent>>> {
     Some(from_agent.message().await.ok()??.message.map(Box::new))
 }
 
-/// The probe that was passed on to the agent last.
+/// The last liveness probe forwarded to the agent.
 #[derive(Default)]
 struct SentProbe {
     probed_ms: Option<u64>,
-    /// Until when the agent may answer; `None` once it has.
+    /// The deadline for the agent's response, or `None` once it has responded.
     deadline: Option<Instant>,
 }
 
 impl SentProbe {
-    /// Passes the fleet's probe on to the agent, once.
+    /// Forwards a liveness probe recorded in the state to the agent, once per probe.
     async fn pass_on(&mut self, stream: &NodeStream) -> Result<(), Status> {
         let probed_ms = stream.server.ledger.read(|state| state.nodes.get(&stream.node.id)?.probed_ms);
         if std::mem::replace(&mut self.probed_ms, probed_ms) == probed_ms || probed_ms.is_none() {
@@ -220,7 +221,7 @@ impl SentProbe {
         stream.send(ToAgent::Probe(Probe {})).await
     }
 
-    /// Returns when the time for an answer is over.
+    /// Completes when the probe times out. Never completes if no probe is outstanding.
     async fn unanswered(&self) {
         match self.deadline {
             Some(deadline) => Box::pin(sleep_until(deadline)).await,
@@ -229,8 +230,8 @@ impl SentProbe {
     }
 }
 
-/// Sends the agent the servers' addresses and the fleet's root pin, at the start and after each
-/// change. `told` is a hash of what was sent last.
+/// Sends the servers' URLs and the fleet's root CA pin to the agent, initially and after each
+/// change. `told` is a hash of the last values sent.
 async fn welcome(stream: &NodeStream, told: &mut Option<u64>) -> Result<(), Status> {
     let server = &stream.server;
     let (Urls { nodes: node_urls, enrolment: enrolment_urls, .. }, root_pin) = (server.urls(), server.root_pin());
@@ -255,7 +256,8 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
         return Err(Status::permission_denied("this identity is no longer accepted; see `muster get nodes`"));
     };
     if has_rival {
-        // It may be attached to another server, and two agents must not do the same step.
+        // The other agent may be connected to another server, and two agents must not run the same
+        // step.
         return Err(status::taken_over("agent"));
     }
     if sent.as_deref() == Some(&current.instruction) {
@@ -268,7 +270,7 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
             *sent = Some(Box::new(current.instruction));
             Ok(())
         }
-        // The state has changed meanwhile. That change wakes this stream again.
+        // The state has changed in the meantime, and that change wakes this stream again.
         Err(SignError::Moved | SignError::Refused(_)) => Ok(()),
         Err(error) => Err(status::of_signing(error)),
     }
@@ -284,7 +286,7 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
             None => Ok(()),
         },
         FromAgent::ClockUnixMs(agent_unix_ms) => safety::compare_clock(stream, agent_unix_ms).await,
-        // It has ended the stream before.
+        // `serve` has already ended the stream on a goodbye.
         FromAgent::Goodbye(_) => Ok(()),
         FromAgent::Log(LogLines { step, lines, .. }) => {
             let step = clip_to(&step, CLAIM_MAX);
@@ -305,7 +307,7 @@ async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<()
     stream.server.ledger.propose(command).await.map_err(status::of_propose)
 }
 
-/// Records the attachment again if the state has lost it. That happens when the hello of an earlier
+/// Records the connection again if the state has lost it. This happens when the hello of an earlier
 /// stream to another server is applied late, followed by that stream's end.
 async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
     let is_forgotten = stream.server.ledger.read(|state| {
@@ -316,10 +318,10 @@ async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
     stream.server.ledger.propose(known).await.map_err(status::of_propose)
 }
 
-/// The agent's last recorded hello, as a command for this stream.
+/// Builds a hello command for this stream from the agent's last recorded hello.
 fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     stream.server.ledger.read(|state| {
-        // A stream from before its machine came back speaks for nobody.
+        // Ignore a stream whose key was replaced when the machine re-enrolled.
         let node = state.nodes.get(&stream.node.id).filter(|node| node.owns_key(&stream.node.key))?;
         Some(RecordHello {
             node: node.id.clone(),
@@ -336,12 +338,14 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     })
 }
 
-/// Commits a report. A refusal is final, so the report is acknowledged anyway. The exception is a
-/// locked node: the stream ends, and the agent keeps its report until the node is unlocked.
+/// Commits a report. A rejection is final, so the report is still acknowledged.
+///
+/// The exception is a locked node: the stream ends, and the agent keeps its report until the node
+/// is unlocked.
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let report = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
     let job = report.job.clone();
-    // Only the end of a task is worth a log entry.
+    // Only a task's final report is written to the Raft log.
     let is_task = || server.ledger.read(|state| state.nodes.get(&node.id)?.job(&job)?.task().map(drop)).is_some();
     if matches!(report.outcome, JobOutcome::Running { .. }) && is_task() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Enrolment, renewal and the other requests of a machine, against a real server.
+//! Tests of enrolment, renewal and other node requests against a real server.
 
 mod kubelet_certificates;
 mod lasting_keys;
@@ -36,7 +36,7 @@ use crate::{
     },
 };
 
-/// The challenge of every enrolment stream in these tests.
+/// The challenge nonce of every enrolment in these tests.
 const NONCE: [u8; 32] = [7; 32];
 const TOKEN: &str = "mst-abcd1234-aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
@@ -112,14 +112,14 @@ async fn fleet_with_a_token() -> Founded {
 }
 
 #[tokio::test]
-async fn the_proof_of_a_token_cannot_be_reused_for_another_machine() {
+async fn token_proof_cannot_be_reused_by_another_machine() {
     let founded = fleet_with_a_token().await;
     let (server, machine, own) = (&founded.server, Machine::new(), Machine::new());
     let honest = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
     let seen = honest.token.clone().unwrap();
     assert!(enrol(server, honest).await.unwrap().admitted);
-    // Its own machine, with the proof of another; with the public key and a signature of its own;
-    // with a token that it made up.
+    // The attacker tries a replayed proof, the real public key with its own signature, and a
+    // guessed token.
     let replayed = own.proof(server, |_| seen.clone());
     let made_up = own.proof(server, |statement| TokenProof {
         public_key: seen.public_key.clone(),
@@ -136,7 +136,7 @@ async fn the_proof_of_a_token_cannot_be_reused_for_another_machine() {
 }
 
 #[tokio::test]
-async fn only_the_nodes_current_key_renews_its_certificate() {
+async fn certificate_renewal_requires_current_node_key() {
     let founded = fleet_with_a_token().await;
     let (server, machine, next) = (&founded.server, Machine::new(), Machine::new());
     let proof = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
@@ -153,7 +153,7 @@ async fn only_the_nodes_current_key_renews_its_certificate() {
 }
 
 #[tokio::test]
-async fn a_server_without_keys_sends_agents_to_another_one() {
+async fn server_without_keys_returns_unavailable_to_agents() {
     let founded = fleet_with_a_token().await;
     let own = OwnKeys { seal: SealKey::from_bytes(&[7; 32]).unwrap(), before: None, sealing: Machine::new().sealing };
     let keyring = Keyring::new(9, Arc::new(own));

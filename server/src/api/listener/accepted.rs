@@ -1,4 +1,4 @@
-//! A connection as HTTP gets it.
+//! The I/O wrapper around an accepted connection that is passed to the HTTP/2 server.
 
 use std::{
     io,
@@ -20,23 +20,24 @@ use tonic::transport::server::Connected;
 use super::{Connection, idle::Patience};
 use crate::web::places::ConnectionSlot;
 
-/// The most that one TLS record holds (RFC 8446, 5.1). So much of an answer to an operator is
-/// collected before it is written. Machines are too many to have such a buffer each.
+/// The maximum payload of a TLS record (RFC 8446, 5.1), used as the write buffer size of user
+/// connections. There are too many nodes to give each such a buffer.
 const RECORD_BYTES: usize = 16 * 1024;
-/// Room for the frames with which HTTP/2 begins: settings, a window, an acknowledgement.
+/// The write buffer size of node connections. It fits the initial HTTP/2 frames: settings, a window
+/// update and an acknowledgement.
 const PREFACE_BYTES: usize = 128;
 
-/// A connection whose handshake is done, or that needs none.
+/// A connection that has completed its TLS handshake, or an in-process connection that needs none.
 pub struct Accepted<S = TlsStream<TcpStream>> {
-    /// Boxed, because the task of a connection has room for several copies of this.
+    /// Boxed because a connection's task stores several copies of this struct.
     stream: BufWriter<Box<S>>,
     connection: Connection,
     patience: Option<Patience>,
-    /// Completes when the connection must be closed. Set only for operators and servers.
+    /// Completes when the connection must be closed. Set only for users and servers.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
-    /// Set for a node until the first flush. That one has only this server's settings, and they
-    /// leave with the acknowledgement of the agent's: a client sends its own without waiting
-    /// (RFC 9113, 3.4).
+    /// Whether to skip the next flush, which is the first on a node connection. It would carry only
+    /// the server's settings, which can be sent with the acknowledgement of the agent's: a client
+    /// sends its settings without waiting (RFC 9113, 3.4).
     holds_preface: bool,
     _gone: DropGuard,
     _place: Option<ConnectionSlot>,
@@ -44,7 +45,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
 }
 
 impl Accepted {
-    /// The certificates that the caller presented, leaf first.
+    /// Returns the certificate chain that the client presented, leaf first.
     pub(in crate::api) fn certificates(&self) -> &[CertificateDer<'static>] {
         self.stream.get_ref().get_ref().1.peer_certificates().unwrap_or_default()
     }
@@ -64,7 +65,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
         Self { stream, connection, patience: None, over, holds_preface, _gone, _place: None, _of_node: None }
     }
 
-    /// Holds the slots as long as the connection lasts, and ends it when it is idle for too long.
+    /// Attaches the connection's slots, which are held until it is dropped, and its idle timeout.
     pub(super) fn limited(
         self,
         patience: Option<Patience>,
@@ -74,12 +75,13 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
         Self { patience, _place: Some(slot), _of_node: of_node, ..self }
     }
 
-    /// An in-process connection, whose caller was authenticated before.
+    /// Wraps an in-process connection whose caller has already been authenticated.
     pub(in crate::api) fn from_inside(stream: S, caller: Peer) -> Self {
         Self::new(stream, Connection::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), Some(caller)))
     }
 
-    /// The stream, unless it has been idle for too long, or must end.
+    /// Returns the stream, or an error if the connection has been idle for too long or must be
+    /// closed.
     fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut BufWriter<Box<S>>>> {
         let is_over = self.connection.over.is_cancelled();
         if self.over.as_mut().is_some_and(|over| is_over || over.as_mut().poll(cx).is_ready()) {
@@ -118,8 +120,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
     ) -> Poll<io::Result<usize>> {
         self.live(cx)?.poll_write_vectored(cx, bufs)
     }
-    /// False for operators. h2 then sends the headers, up to 1 KiB of a response and its end in one
-    /// TLS record instead of two, which wakes the client only once.
+    /// Returns `false` for user connections. h2 then sends the headers, up to 1 KiB of response and
+    /// the trailers in one TLS record instead of two, which wakes the client only once.
     fn is_write_vectored(&self) -> bool {
         let is_operator = self.connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
         !is_operator && self.stream.get_ref().is_write_vectored()

@@ -1,5 +1,5 @@
-//! When the other end of a connection was heard last. This tells a program that has closed its
-//! connection from a machine that has fallen silent.
+//! Tracks the last activity on a connection, to distinguish a process that closed its connection
+//! from a machine that became unreachable.
 
 use std::{
     io,
@@ -9,7 +9,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Shared by a connection and its calls.
+/// The time of the peer's last activity, shared by a connection and its calls.
 #[derive(Clone, Debug)]
 pub(crate) struct LastHeard(Arc<Mutex<Instant>>);
 
@@ -18,8 +18,8 @@ impl LastHeard {
         Self(Arc::new(Mutex::new(Instant::now())))
     }
 
-    /// Takes the result of a read. The other end's closing counts as a sign of it, a timeout of the
-    /// kernel does not.
+    /// Updates the time from the result of a read. A close by the peer counts as activity; a kernel
+    /// timeout does not.
     pub(super) fn note(&self, read: &io::Result<()>) {
         let is_closing =
             |error: &io::Error| matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset);
@@ -28,7 +28,7 @@ impl LastHeard {
         }
     }
 
-    /// For how long nothing has come.
+    /// Returns the time since the peer's last activity.
     pub(crate) fn silence(&self) -> Duration {
         self.0.lock().elapsed()
     }

@@ -1,5 +1,5 @@
-//! Closes connections that have had no active call for a while. They only take slots from others,
-//! and answering pings costs their owner nothing.
+//! Closes connections that have had no active call for a while. Otherwise a client could hold a
+//! slot indefinitely just by answering pings.
 
 use std::{io, pin::Pin, sync::Arc, task::Context, time::Duration};
 
@@ -9,19 +9,19 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-/// The calls of one connection.
+/// Tracks the active calls of one connection.
 #[derive(Clone, Debug)]
 pub(super) struct Calls(Arc<(Mutex<CallActivity>, Notify)>);
 
 #[derive(Debug)]
 struct CallActivity {
     under_way: usize,
-    /// When the last one ended, or the connection began.
+    /// When the last call ended, or when the connection was opened.
     quiet_since: Instant,
 }
 
 impl Calls {
-    /// Of a connection that begins now.
+    /// Creates a tracker for a new connection.
     pub(super) fn none_yet() -> Self {
         Self(Arc::new((Mutex::new(CallActivity { under_way: 0, quiet_since: Instant::now() }), Notify::new())))
     }
@@ -36,7 +36,7 @@ impl Calls {
         Call(self.clone())
     }
 
-    /// Waits until none is under way.
+    /// Waits until no call is active.
     pub(super) async fn until_none(&self) {
         loop {
             // Register before checking, so that no notification is missed.
@@ -49,7 +49,7 @@ impl Calls {
     }
 }
 
-/// A call that is under way until this is dropped.
+/// A guard that marks a call as active until it is dropped.
 pub(crate) struct Call(Calls);
 
 impl Drop for Call {
@@ -66,7 +66,7 @@ impl Drop for Call {
 pub(super) struct Patience {
     calls: Calls,
     within: Duration,
-    /// When it fires, the connection is checked. The timer is reset if there was activity.
+    /// Triggers the idle check. It is reset if there has been activity.
     timer: Pin<Box<Sleep>>,
 }
 
@@ -109,12 +109,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_without_a_call_is_given_up() {
+    async fn idle_connection_times_out() {
         assert_eq!(given_up_after(Patience::new(Calls::none_yet(), TEN)).await.as_secs(), 10);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_end_of_the_last_call_is_waited_for() {
+    async fn until_none_waits_for_last_call() {
         let calls = Calls::none_yet();
         calls.until_none().await;
         let (one, other) = (calls.begin(), calls.begin());
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_with_a_call_is_kept_for_as_long_as_that_lasts() {
+    async fn active_call_defers_idle_timeout() {
         let calls = Calls::none_yet();
         let (long, short) = (calls.begin(), calls.begin());
         drop(short);

@@ -12,11 +12,12 @@ use http_body::Frame;
 use hyper::body::Bytes;
 use tonic::{Status, body::Body};
 
-/// The flag and the length before each gRPC message.
+/// The size of the compression flag and length that precede each gRPC message.
 const PREFIX_BYTES: usize = 5;
 
-/// The same bytes as a body, with the first five of each frame in a frame of their own. A frame
-/// usually begins with a message. If it does not, only the saving is lost.
+/// A body wrapper that splits the first 5 bytes of each data frame into a separate frame.
+///
+/// A frame usually starts with a message. If it does not, only the memory saving is lost.
 pub(super) struct PrefixFirst {
     body: Body,
     rest: Option<Bytes>,
@@ -53,7 +54,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn all_bytes_come_in_order_before_an_error_and_each_prefix_comes_alone() {
+    async fn prefix_is_split_off_and_byte_order_is_preserved() {
         let frames = ["12345hello", "123", "", "12345", "123456"].map(|text| Ok(Frame::data(Bytes::from(text))));
         let frames = frames.into_iter().chain([Err(Status::cancelled("gone"))]);
         let mut body = PrefixFirst::wrap(Body::new(StreamBody::new(tokio_stream::iter(frames))));

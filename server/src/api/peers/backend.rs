@@ -20,8 +20,8 @@ impl Backend for Server {
         self.ledger.read(|state| {
             let (removed, generation) = match state.servers.get(&id) {
                 Some(server) => (server.standing.is_removed(), server.generation),
-                // Its number was given, and its record is gone: it was removed so long ago that it
-                // was forgotten.
+                // The id was assigned but has no record, so the server was removed and its record
+                // has been pruned.
                 None => (member.is_none() && id <= state.last_server, 0),
             };
             let (votes, state_version) = (member.unwrap_or_default(), state.version);

@@ -1,4 +1,4 @@
-//! The certificates of a cluster's control planes, and how far their renewal is.
+//! Renders the certificates of a cluster's control-plane nodes and their renewal status.
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind};
 use muster_cluster::claim;
@@ -12,7 +12,7 @@ use muster_state::{
 
 use super::time::timestamp;
 
-/// One for each control plane that has joined, by name.
+/// Renders the certificate status of each joined control-plane node, sorted by name.
 pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     let one = |node: &Node| {
         let (renewal, message, next) = renewal(state, &cluster.spec.name, node, now_ms);
@@ -38,7 +38,7 @@ fn expiry(certificate: &CertificateEnd) -> CertificateExpiry {
     CertificateExpiry { name: claim::word(&certificate.name), not_after: timestamp(certificate.ends_ms) }
 }
 
-/// How far a node's renewal is, why, and what to type.
+/// Returns a node's renewal status, an explanation and the suggested next command.
 fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, String, String) {
     let only = |renewal| (renewal, String::new(), String::new());
     if node.open_jobs().any(|job| job.kind == JobKind::RenewCertificates) && node.attached.is_some() {

@@ -1,4 +1,4 @@
-//! Clusters as operators write and see them.
+//! Parses cluster specs and renders clusters for the admin API.
 
 use muster_kubeadm::together::check_node_name;
 use muster_proto::admin::v1::{
@@ -14,8 +14,8 @@ use muster_state::{
 use super::time::timestamp;
 use crate::operations::{OperationError, cluster_spec, cluster_version};
 
-/// Reads what an operator wrote. What depends on Kubernetes, and on other records, is checked
-/// after.
+/// Parses a cluster spec from a request. Checks that depend on Kubernetes or on other records run
+/// later.
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
     let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
     let json = json.ok_or_else(|| OperationError::invalid("spec", "is needed"))?;
@@ -36,13 +36,13 @@ pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError>
     Ok(spec)
 }
 
-/// Reads the name that a node is to get.
+/// Parses and validates a node name. Errors refer to the request field `field`.
 pub fn parse_node_name(field: &str, text: &str) -> Result<NodeName, OperationError> {
     let checked = NodeName::parse(text).and_then(|name| check_node_name(&name).map(|()| name));
     checked.map_err(|problem| OperationError::invalid(field, problem))
 }
 
-/// A cluster as it is shown: never a key, sealed or not.
+/// Renders a cluster. The result never contains private keys, sealed or not.
 pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let ca = cluster.certificates.iter().find(|certificate| certificate.name == CA_CRT);
     let expiry = cluster.certificates.iter().map(|certificate| CertificateExpiry {
@@ -92,7 +92,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     }
 }
 
-/// Shows the names of the manifests' files and their outcome, never their content.
+/// Renders the manifests' file names and outcome, without their content.
 fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
     let manifests = cluster.manifests()?;
     let (outcome, message) = match &manifests.outcome {
@@ -109,7 +109,7 @@ fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
     Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })
 }
 
-/// Shows the credentials' server, user and expiry, never their secret.
+/// Renders the credentials' server, user and expiry, without their secret.
 fn credentials(given: &Credentials) -> ClusterCredentials {
     let not_after = given.not_after_ms.and_then(timestamp);
     ClusterCredentials { server: given.server.clone(), user: given.user.clone(), not_after }
@@ -120,8 +120,8 @@ fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool
     count(of_role.filter(|node| counts(node)).count())
 }
 
-/// How many nodes of that role are wanted: for each pool its count, or its named nodes if those are
-/// more.
+/// Returns the desired number of nodes with `role`. Each pool contributes the larger of its count
+/// and its number of named nodes.
 fn wanted(spec: &ClusterSpec, role: Role) -> u32 {
     let pools = spec.pools.iter().filter(|pool| pool.role == role);
     pools.map(|pool| pool.count.max(count(pool.nodes.len()))).fold(0, u32::saturating_add)

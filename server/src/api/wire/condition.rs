@@ -1,7 +1,8 @@
-//! The conditions of clusters and nodes. `CertificatesValid` and `SnapshotRecent` are derived here.
+//! Renders the conditions of clusters and nodes, and derives `CertificatesValid` and
+//! `SnapshotRecent`.
 //!
-//! Watches render each cluster periodically and send it if it differs. Messages therefore hold
-//! dates, never ages.
+//! Watches render each cluster periodically and send it if it has changed. Messages therefore
+//! contain dates, never ages.
 
 use muster_cluster::condition::{
     ClusterCondition,
@@ -21,17 +22,19 @@ use strum::VariantArray as _;
 use super::time::{millis, timestamp};
 
 const DAY_MS: u64 = 86_400_000;
-/// A CA is mentioned this long before it expires, because its rotation takes planning.
+/// How long before a CA expires the condition starts to mention it. A CA rotation takes planning.
 const CA_NOTICE_MS: u64 = 2 * 365 * DAY_MS;
-/// A CA needs a user this long before it expires.
+/// How long before a CA expires the condition becomes `False`.
 const CA_URGENT_MS: u64 = 90 * DAY_MS;
-/// How long a due renewal may be held back, as by another control plane's reboot. For short-lived
-/// certificates the limit is a tenth of the time that was left.
+/// How long a due renewal may be blocked, for example by another control plane's reboot, before it
+/// is overdue. For short-lived certificates the limit is 10% of the lifetime left when the renewal
+/// became due.
 const HELD_MAX_MS: u64 = 15 * 60_000;
-/// The age at which a snapshot is too old: two hourly ones are missing.
+/// The age at which the latest etcd snapshot is too old: 2 hourly snapshots have been missed.
 const SNAPSHOT_AGE_MAX_MS: u64 = 3 * 3_600_000;
 
-/// Renders all conditions of a cluster, causes first; none until there is something to observe.
+/// Renders all conditions of a cluster, with root causes first. Returns none until the cluster can
+/// be observed.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     let joins = || state.control_planes(&cluster.id).filter_map(joined_ms);
     let is_known = cluster.origin == Origin::Imported || !cluster.health.conditions.is_empty();
@@ -54,7 +57,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     ClusterCondition::VARIANTS.iter().map(one).collect()
 }
 
-/// Renders the conditions of a node; none until it has joined.
+/// Renders the conditions of a node. Returns none until the node has joined.
 pub fn of_node(state: &State, node: &Node) -> Vec<Wire> {
     let object = node.api.as_ref().and_then(|seen| seen.node.as_ref());
     let one = |(kind, mut condition): (NodeCondition, Condition)| {
@@ -92,10 +95,11 @@ fn date(ms: u64) -> String {
     at.unwrap_or(jiff::Timestamp::MAX).to_string()
 }
 
-/// Returns the most urgent thing to say about the cluster's certificates, if there is any.
+/// Returns the condition for the cluster's most urgent certificate problem, if there is one.
 fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Condition> {
     let planes = super::certificates::render(state, cluster, now_ms);
-    // The CAs on the machines show a rotation by hand, so they win over the stored ones.
+    // The CAs reported by the nodes reflect manual rotations, so they take precedence over the
+    // stored ones.
     let on_machines = || planes.iter().flat_map(|plane| &plane.authorities);
     let stored = cluster.certificates.iter().filter(|stored| on_machines().all(|it| it.name != stored.name));
     let stored = stored.map(|it| (it.not_after_ms, it.name.as_str()));
@@ -103,7 +107,8 @@ fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Conditi
     judge_certificates(&planes, first_ca, state.wall_ms(now_ms))
 }
 
-/// `first_ca` is the expiry and the name of the CA that expires first.
+/// Picks the most urgent certificate problem. `first_ca` is the expiry time and name of the CA that
+/// expires first.
 fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u64) -> Option<Condition> {
     let ca = |status, reason, before_ms: u64| {
         let (end_ms, name) = first_ca.filter(|(end_ms, _)| end_ms.saturating_sub(before_ms) <= now_ms)?;
@@ -140,7 +145,8 @@ fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u
         .or_else(|| ca(True, "CAExpiresSoon", CA_NOTICE_MS))
 }
 
-/// Judges certificates with which nothing is known to be wrong, by whether all were reported.
+/// Returns the certificate condition when no problem is known, based on whether every control plane
+/// has reported its certificates.
 fn reported(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
     let joined = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
     let has_reported = |node: &Node| node.preflight.as_ref().is_some_and(|report| !report.certificates.is_empty());
@@ -184,7 +190,7 @@ mod tests {
 
     use super::*;
 
-    /// Creates a fleet whose cluster has one control plane, which joined at `NOW_MS`.
+    /// Creates a fleet whose cluster has one control-plane node, which joined at `NOW_MS`.
     fn mk_state() -> State {
         let mut state = fixture::mk_state();
         let id = fixture::control_plane(&mut state, "n1", "cp1");
@@ -200,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_observed_is_unknown_since_the_first_join() {
+    fn unobserved_conditions_are_unknown_since_first_join() {
         assert_eq!(rendered(&fixture::mk_state(), NOW_MS), []);
         let all = rendered(&mk_state(), NOW_MS + 5_000);
         assert!(all.iter().map(|it| it.r#type.as_str()).eq(ClusterCondition::VARIANTS.iter().map(<&str>::from)));
@@ -210,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_is_missed_after_three_hours_and_only_that_changes_what_watchers_get() {
+    fn snapshot_condition_is_stable_and_fails_after_3_hours() {
         let state = mk_state();
         assert_eq!(rendered(&state, NOW_MS), rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS - 1));
         let late = rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS);
@@ -228,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn a_renewal_is_unhealthy_when_it_fails_or_is_held_back_for_long() {
+    fn failed_or_overdue_renewal_makes_condition_false() {
         for (renewal, late_s, days, expected) in [
             (Renewal::Running, 60, 89, ""),
             (Renewal::Held, 60, 89, "True RenewalHeld"),
@@ -242,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_a_user_can_renew_is_named_in_time() {
+    fn expiring_ca_and_external_certificates_are_reported_early() {
         let external =
             |due_ms| Plane { first_external: expiring(90), external_due: timestamp(due_ms), ..Plane::default() };
         assert_eq!([NOW_MS + 1, NOW_MS - 1].map(|it| judged(external(it), 3000)), ["", "False ManualRenewalDue"]);

@@ -1,4 +1,4 @@
-//! What is known of a cluster's etcd.
+//! Renders the observed state of a cluster's etcd and parses member ids.
 
 use muster_proto::admin::v1::{Etcd as Wire, EtcdMember};
 use muster_state::{
@@ -9,7 +9,7 @@ use muster_state::{
 use super::time::timestamp;
 use crate::operations::OperationError;
 
-/// The members as they were last seen.
+/// Renders the last observed etcd members and any problem observing them.
 pub fn render(view: &EtcdView) -> Wire {
     let problem = view.problem.as_ref();
     Wire {
@@ -20,8 +20,8 @@ pub fn render(view: &EtcdView) -> Wire {
     }
 }
 
-/// The newest list of members: the leader's own, or that in the evidence of a control plane's job.
-/// The latter does not say which members are healthy.
+/// Returns the newest known etcd member list, from the leader's own observation or from the
+/// evidence of a control-plane job. Job evidence does not include member health.
 pub fn last_seen(state: &State, cluster: &Cluster) -> Option<Wire> {
     let own = cluster.etcd.as_ref().filter(|view| !view.members.is_empty());
     let jobs = state.nodes_of(&cluster.id).flat_map(|node| node.steps.iter().chain(&node.jobs));
@@ -49,7 +49,8 @@ fn member(view: &EtcdView, watched: &WatchedMember) -> EtcdMember {
     }
 }
 
-/// An id as people copy it from here or from etcdctl, in the one form in which it is stored.
+/// Parses a hexadecimal etcd member id, as printed by Muster or etcdctl, into its canonical stored
+/// form.
 pub fn parse_id(field: &str, text: &str) -> Result<String, OperationError> {
     let digits = text.strip_prefix("0x").unwrap_or(text);
     match u64::from_str_radix(digits, 16) {
@@ -74,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn members_are_shown_with_what_is_decided_and_what_is_wrong() {
+    fn members_render_role_removal_and_problem() {
         let view = EtcdView {
             members: vec![mk_member("a", "cp1", false, true), mk_member("f", "", true, false)],
             since_ms: 1_000,
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_look_of_the_leader_the_members_are_those_that_a_control_plane_saw_last() {
+    fn member_list_falls_back_to_newest_job_evidence() {
         use muster_state::{
             fixture,
             record::{Job, JobKind},
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_has_one_form() {
+    fn member_id_is_normalized_and_validated() {
         for (text, id) in [("8E9E", "8e9e"), ("0x8e9e", "8e9e"), ("000000000000008e", "8e")] {
             assert_eq!(parse_id("member", text).unwrap(), id);
         }

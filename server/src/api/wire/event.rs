@@ -1,4 +1,4 @@
-//! What happened.
+//! Renders events for the admin API.
 
 use muster_proto::admin::v1::{
     Event as Wire,
@@ -8,7 +8,7 @@ use muster_state::{State, record::Event};
 
 use super::time::timestamp;
 
-/// An event as it is shown. A node that is gone has its id only.
+/// Renders an event. If its node no longer exists, only the node id is set.
 pub fn render(state: &State, event: &Event) -> Wire {
     let cluster = event.cluster.as_ref();
     let node = event.node.as_ref();
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_reason_has_its_name_on_the_wire() {
+    fn every_event_reason_has_protobuf_value() {
         for reason in muster_state::Reason::VARIANTS {
             assert!(Reason::from_str_name(reason.word()).is_some(), "{reason:?} is missing in admin.proto");
         }

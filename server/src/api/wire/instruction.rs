@@ -1,11 +1,11 @@
-//! Instructions, without their payloads.
+//! Renders agent instructions, without their payloads.
 
 use muster_proto::join::v1::{Instruction as Wire, Step as WireStep};
 use muster_state::record::{JobInput, Task};
 
 use crate::operations::instruction::{Instruction, JobOf};
 
-/// An instruction as an agent gets it, payloads still absent.
+/// Renders an instruction for an agent. The caller adds the step payloads.
 pub fn render(now: &Instruction, revision: u64) -> Wire {
     Wire {
         revision,

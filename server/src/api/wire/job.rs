@@ -1,4 +1,4 @@
-//! Jobs as operators see them.
+//! Renders jobs for the admin API.
 
 use muster_proto::admin::v1::{Job as Wire, job::State as WireState};
 use muster_state::{
@@ -8,7 +8,7 @@ use muster_state::{
 
 use super::time::timestamp;
 
-/// A job as it is shown.
+/// Renders a job as its API message.
 pub fn render(state: &State, job: &Job) -> Wire {
     let progress = match job.state {
         JobState::Waiting => WireState::Waiting,

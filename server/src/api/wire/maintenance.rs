@@ -1,4 +1,5 @@
-//! Upgrades, drains and reboots as operators see them: the planner's reasons in sentences.
+//! Renders the status of upgrades, drains and reboots, and describes what the planner is waiting
+//! for.
 
 use muster_cluster::release::{EtcdVerdict, Numbers};
 use muster_proto::admin::v1::{
@@ -16,11 +17,12 @@ use muster_state::{
 
 use super::time::timestamp;
 
-/// Sentences on what a cluster waits for, and names in one of them.
+/// The maximum number of wait reasons shown for a cluster. `NAMES_SHOWN` limits the node names in
+/// each.
 const WAITS_SHOWN: usize = 8;
 const NAMES_SHOWN: usize = 3;
 
-/// The maintenance of a cluster; `None` if there is nothing to say.
+/// Renders a cluster's maintenance status, or returns `None` if there is nothing to report.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterMaintenance> {
     let (record, outlook) = (&cluster.maintenance, state.outlook(cluster, now_ms));
     let machines = outlook.as_ref().map_or(&[][..], |outlook| &outlook.view.machines);
@@ -34,7 +36,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
     if let Some(outlook) = &outlook {
         let (words, waits) = (Words { state, cluster, outlook }, &outlook.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.clone());
-        // That control planes wait for each other is no news.
+        // Omit control planes that only wait for each other, which is expected.
         let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
         let is_news =
             |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_turn());
@@ -76,12 +78,12 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
         };
         SafetyPause { reason: reason.to_string(), message: format!("{}; {}", reason.cause(), reason.effect()), next }
     };
-    // The other reasons advise a resume, which would also allow `kubeadm init`.
+    // Show only this reason. The others suggest a resume, which would also allow `kubeadm init`.
     let shown = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };
     cluster.maintenance.safety_pauses.iter().take(shown).map(render).collect()
 }
 
-/// A warning if the last upgrade has skipped machines that still lack its version.
+/// Returns a warning if the last upgrade skipped nodes that still run an older version.
 pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
     let is_behind =
@@ -189,7 +191,8 @@ impl Words<'_> {
         format!("{name} waits until the cluster is healthy{}", why.unwrap_or_default())
     }
 
-    /// Names those that are down for another reason than their turn: they may not come back.
+    /// Describes a pool that has reached `maxUnavailable`. Names the nodes that are down for
+    /// reasons other than ongoing maintenance, because they may not come back.
     fn budget(&self, pool: usize) -> String {
         let Outlook { nodes, view, .. } = self.outlook;
         let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
@@ -205,7 +208,7 @@ impl Words<'_> {
         format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
     }
 
-    /// The command that helps when it has stopped for that reason.
+    /// Returns the suggested command for maintenance that has stopped because of `wait`.
     fn way_out(&self, wait: Wait) -> String {
         let cancel = format!("muster cluster upgrade {} --cancel", self.cluster.spec.name);
         match wait {
@@ -219,7 +222,7 @@ impl Words<'_> {
     }
 }
 
-/// What is done with a machine now; empty if nothing.
+/// Describes a node's current maintenance activity, or returns an empty string if there is none.
 fn doing(node: &Node) -> String {
     let own = &node.maintenance;
     if let Some(why) = &own.failure {
@@ -248,7 +251,7 @@ fn doing(node: &Node) -> String {
     .to_owned()
 }
 
-/// The maintenance of a machine; `None` if it never had any.
+/// Renders a node's maintenance status, or returns `None` if it has never had any maintenance.
 pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
     let (own, job) = (&node.maintenance, node.maintenance_job());
     let turn = own.turn.as_ref();
@@ -267,7 +270,7 @@ pub fn of_node(node: &Node) -> Option<NodeMaintenance> {
     let asked = own.asked.map(|asked| asked.purpose).filter(|_| step == WireStep::Queued);
     let shown = turn.or(last);
     Some(NodeMaintenance {
-        // Only an upgrade has jobs outside of a turn.
+        // Only an upgrade runs jobs outside a maintenance turn.
         purpose: asked.or(shown.map(|turn| turn.purpose)).unwrap_or(Purpose::Upgrade).to_string(),
         step: step.into(),
         message: doing(node),

@@ -1,5 +1,5 @@
-//! Machines as operators see them. Nothing here is secret: of tokens there is the public part, of
-//! keys the fingerprint.
+//! Renders nodes for the admin API. The result contains no secrets, only token ids and key
+//! fingerprints.
 
 mod network;
 mod waiting;
@@ -20,14 +20,14 @@ pub use waiting::offer;
 use super::time::timestamp;
 use crate::operations::OperationError;
 
-/// The source of readiness until the Node has been observed: the node's own agent.
+/// The readiness source before the Node object has been observed: the node's own agent.
 const AGENT_REPORTED: &str = "agent-reported";
-/// The source of readiness once the Node has been observed: the cluster's API.
+/// The readiness source once the Node object has been observed: the cluster's API.
 const API_REPORTED: &str = "api-reported";
-/// What every fingerprint begins with.
+/// The prefix of every key fingerprint.
 const SHA256: &str = "sha256:";
 
-/// A machine as it is shown.
+/// Renders a node as its API message.
 pub fn render(state: &State, node: &Node) -> Wire {
     let place = PoolView::of(state, node);
     let shown = Wire {
@@ -90,7 +90,8 @@ fn lasting_key(state: &State, node: &Node) -> String {
     format!("{} in its {place}{remark}", lasting.proved.key)
 }
 
-/// The machine's own report, and a warning that only the fleet can give.
+/// Returns the node's preflight report, with an added warning if another node has the same machine
+/// id.
 fn preflight(state: &State, node: &Node) -> Option<Preflight> {
     let mut report = node.preflight.clone()?;
     let shared = state.shared_machine_id(node);
@@ -98,7 +99,7 @@ fn preflight(state: &State, node: &Node) -> Option<Preflight> {
     Some(report)
 }
 
-/// The phase of the same name; a test sees to it that each has one.
+/// Converts a phase to the protobuf value of the same name. A test checks that every phase has one.
 pub fn phase(phase: Phase) -> WirePhase {
     WirePhase::from_str_name(phase.into()).unwrap_or_default()
 }
@@ -121,15 +122,16 @@ fn trouble(trouble: Trouble) -> WireTrouble {
     }
 }
 
-/// Whether what is shown of it also rests on other records, and so may change while its own record
-/// does not.
+/// Checks whether the node's view depends on other records, and so may change without a change to
+/// the node's own record.
 pub fn depends_on_others(node: &Node) -> bool {
     matches!(node.phase, Phase::PendingApproval | Phase::WaitingForToken)
         || node.is_control_plane()
         || node.requests.iter().any(|request| request.hold.is_waiting())
 }
 
-/// A node as it is shown, without a command that only an administrator may give.
+/// Adapts a rendered node for a non-administrator, by removing a suggested command that only an
+/// administrator may run.
 pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
     let is_decision = matches!(node.phase, Phase::PendingApproval | Phase::Locked);
     if is_decision && shown.role == Role::ControlPlane.word() {
@@ -139,7 +141,7 @@ pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
     shown
 }
 
-/// Returns why the node is in its phase.
+/// Returns the message that explains the node's current phase.
 fn message(node: &Node) -> String {
     let day = &node.facts.wrong_clock;
     if !day.is_empty() && node.attached.is_none() && node.preflight.is_some() {
@@ -148,8 +150,9 @@ fn message(node: &Node) -> String {
     node.message.clone()
 }
 
-/// Where a machine belongs or, while an operator still has to decide, where it would go. A name is
-/// shown only once it is frozen: until then it rests on claims.
+/// A node's cluster, pool and role, or the suggested ones while it awaits approval.
+///
+/// The name is omitted: until approval fixes it, it is based on unverified claims.
 #[derive(Default)]
 struct PoolView<'a> {
     spec: Option<&'a ClusterSpec>,
@@ -174,7 +177,7 @@ impl<'a> PoolView<'a> {
     }
 }
 
-/// The cluster a machine belongs to or, while an operator still has to decide, would go to.
+/// Returns the node's cluster, or the suggested cluster while the node awaits approval.
 pub fn cluster_of(node: &Node) -> Option<&ClusterId> {
     match &node.standing {
         Standing::Admitted(placement) => Some(&placement.cluster),
@@ -183,7 +186,7 @@ pub fn cluster_of(node: &Node) -> Option<&ClusterId> {
     }
 }
 
-/// The pool and the role that it has there.
+/// Returns the node's pool and role, or the suggested ones while the node awaits approval.
 pub fn place_of<'a>(state: &'a State, node: &'a Node) -> (&'a str, Option<Role>) {
     let PoolView { pool, role, .. } = PoolView::of(state, node);
     (pool, role)
@@ -207,7 +210,7 @@ fn step(state: &State, node: &Node, step: &Job) -> StepStatus {
     }
 }
 
-/// Who reported that a node is Ready, or no longer is.
+/// Returns the source that reported the node's readiness, or an empty string if there is none.
 fn ready_source(node: &Node) -> &'static str {
     match (node.phase, &node.api) {
         (Phase::Ready | Phase::WaitingForNodeReady, Some(_)) => API_REPORTED,
@@ -258,8 +261,8 @@ fn timeline(node: &Node) -> Vec<PhaseTime> {
     phases.collect()
 }
 
-/// The command that lets the node continue. It is pasted into shells, so it contains nothing that a
-/// machine claims.
+/// Returns the suggested command that unblocks the node. Users paste it into shells, so it never
+/// contains machine-reported text.
 fn next(node: &Node) -> String {
     let stopped = node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms == 0);
     match node.phase {
@@ -284,7 +287,7 @@ fn next(node: &Node) -> String {
     }
 }
 
-/// A fingerprint as operators type or paste it: `sha256:` and 64 hexadecimal digits.
+/// Parses a key fingerprint: `sha256:` followed by 64 hexadecimal digits.
 pub fn parse_fingerprint(field: &str, text: &str) -> Result<Digest, OperationError> {
     let mut digest = [0; 32];
     let decoded = text.trim().strip_prefix(SHA256).map(|digits| hex::decode_to_slice(digits, &mut digest));

@@ -1,4 +1,4 @@
-//! Permits: who holds a serial step of a cluster, and who waits for it.
+//! Renders permits, which serialize steps in a cluster, with their holders and waiting nodes.
 
 use muster_proto::admin::v1::Permit as Wire;
 use muster_state::{
@@ -8,10 +8,10 @@ use muster_state::{
 
 use super::time::timestamp;
 
-/// All kinds, in the order in which a cluster needs them.
+/// All permit kinds, in the order in which a cluster needs them.
 pub const KINDS: [PermitKind; 3] = [PermitKind::Init, PermitKind::EtcdJoin, PermitKind::ControlPlane];
 
-/// A permit as it is shown.
+/// Renders one of a cluster's permits as its API message.
 pub fn render(state: &State, cluster: &Cluster, kind: PermitKind) -> Wire {
     let permit = state.permit(cluster, kind);
     let holder = permit.holder.as_ref();
@@ -26,7 +26,7 @@ pub fn render(state: &State, cluster: &Cluster, kind: PermitKind) -> Wire {
     }
 }
 
-/// Labels of the nodes that wait for it, those first that have waited longest.
+/// Returns the labels of the nodes that are waiting for the permit, longest-waiting first.
 fn waiting(state: &State, cluster: &Cluster, kind: PermitKind) -> Vec<String> {
     let waits = |node: &&Node| match kind {
         // Workers wait for init to finish, but never get the permit.

@@ -1,4 +1,4 @@
-//! Reports on jobs, and lines of output.
+//! Parses agents' job reports and limits their log output.
 
 use muster_proto::join::v1::{EtcdMembers, Failure, NodeObservation, Outcome, Report as Wire};
 use muster_state::{
@@ -8,10 +8,10 @@ use muster_state::{
     record::{EtcdMember, Observation},
 };
 
-/// Members of one etcd cluster: nine is the most anybody runs.
+/// The maximum number of etcd members accepted in a report. Real clusters have 9 at most.
 const MEMBERS_MAX: usize = 64;
 
-/// Parses a report on one of a node's jobs.
+/// Parses an agent's job report and truncates its text fields. Fails if the outcome is unknown.
 pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
     let observation = wire.node.map(observed);
     let outcome = match Outcome::try_from(wire.outcome) {
@@ -59,13 +59,13 @@ fn observed(wire: NodeObservation) -> Observation {
     }
 }
 
-/// Lines of one message.
+/// The maximum number of log lines per message.
 const LINES_MAX: usize = 100;
-/// Bytes of one line.
+/// The maximum length of a log line, in bytes.
 const LINE_MAX: usize = 1024;
 
-/// Cuts what is more than the contract allows. Lines are copied, because truncating in place would
-/// keep the whole allocation.
+/// Truncates log lines to the protocol's limits on count and length. Lines are copied, because
+/// truncating in place would keep the whole allocation.
 pub fn clip_lines(lines: Vec<String>) -> Vec<String> {
     lines.into_iter().take(LINES_MAX).map(|line| clip_to(&line, LINE_MAX)).collect()
 }

@@ -1,5 +1,5 @@
-//! Muster's own servers as operators see them: their desired role from the state, and their actual
-//! one from Raft.
+//! Renders Muster's own servers for the admin API, with the desired role from the state and the
+//! actual role from Raft.
 
 use muster_proto::admin::v1::{Server as Wire, ServerList, server::State as ServerState};
 use muster_state::{
@@ -11,26 +11,26 @@ use muster_state::{
 use super::time::{span, timestamp};
 use crate::ledger::{Member, Role, Status};
 
-/// A member that has not answered the leader for this long is shown as unreachable.
+/// The time without a response to the leader after which a member is shown as unreachable.
 const SILENT_MS: u64 = 3_000;
 
-/// A larger clock offset is reported. It does no harm yet: certificates are valid from five minutes
-/// before they are issued.
+/// The clock offset above which a warning is shown. It is still harmless, because certificates are
+/// backdated by 5 minutes.
 const CLOCK_OFF_MS: u64 = 30_000;
 
-/// Which servers are meant.
+/// Selects the servers to list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Which {
-    /// This one, whatever became of it.
+    /// The server with this id, even if it was removed.
     One(u64),
-    /// All that are members, will be, or are still being removed.
+    /// All servers that are members, are joining, or are still being removed.
     Present,
-    /// Those that are gone too.
+    /// All servers, including removed ones.
     All,
 }
 
-/// A list of servers. `own` is the answering server's status; `seen` is its own or the leader's
-/// view of the group.
+/// Renders a server list. `own` is the responding server's Raft status, and `seen` is its own or
+/// the leader's view of the group.
 pub fn list(state: &State, own: &Status, seen: &Status, which: Which, stale: bool) -> ServerList {
     ServerList {
         items: items(state, seen, which),
@@ -44,7 +44,8 @@ pub fn list(state: &State, own: &Status, seen: &Status, which: Which, stale: boo
     }
 }
 
-/// What the upgrade of the servers waits for; empty if none is under way.
+/// Describes the next step of the servers' upgrade, or returns an empty string if none is in
+/// progress.
 pub fn upgrade(state: &State) -> String {
     match state.upgrade() {
         Upgrade::None => String::new(),
@@ -62,7 +63,7 @@ pub fn upgrade(state: &State) -> String {
     }
 }
 
-/// The servers, by id.
+/// Renders the selected servers, sorted by id.
 pub fn items(state: &State, status: &Status, which: Which) -> Vec<Wire> {
     let mut ids: Vec<u64> = state.servers.keys().chain(status.members.keys()).copied().collect();
     ids.sort_unstable();
@@ -78,7 +79,7 @@ pub fn items(state: &State, status: &Status, which: Which) -> Vec<Wire> {
     ids.into_iter().filter(is_meant).map(|id| render(state, status, id)).collect()
 }
 
-/// One server; with its id alone if nothing is known of it.
+/// Renders one server. Only the id is set if the server is unknown.
 pub fn render(state: &State, status: &Status, id: u64) -> Wire {
     let (record, member) = (state.servers.get(&id), status.members.get(&id));
     let (word, message) = standing(status, id, record, member);
@@ -132,8 +133,7 @@ fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
     }
 }
 
-/// The server's state as one of a fixed set of words, and a sentence if that is not its desired
-/// state.
+/// Returns the server's state, and an explanation if that is not its desired state.
 fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Option<&Member>) -> (ServerState, String) {
     let wanted = record.map(|record| record.standing);
     match (wanted, member) {
@@ -176,7 +176,7 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
         let why = if alone { "no majority of the voters answers it: it can't change anything" } else { "" };
         return (ServerState::Leader, why.into());
     }
-    // Only the leader knows which members answer.
+    // Only the leader tracks which members are reachable.
     if leads && member.silence_ms.is_none_or(|ms| ms > SILENT_MS) {
         return (ServerState::Unreachable, silence(member));
     }
@@ -193,7 +193,7 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
     }
 }
 
-/// What is to be done about its clock, or nothing.
+/// Returns a warning about a server's clock offset, or an empty string if the offset is acceptable.
 fn clock(offset_ms: i64) -> String {
     let by = offset_ms.unsigned_abs();
     let side = if offset_ms > 0 { "ahead of" } else { "behind" };
@@ -219,7 +219,7 @@ fn promoting(member: &Member) -> String {
     }
 }
 
-/// How far a server is, as far as this one knows.
+/// A server's Raft term, log index and lag, as far as this server can observe them.
 #[derive(Default)]
 struct LogPosition {
     term: Option<u64>,
@@ -235,7 +235,7 @@ impl LogPosition {
         }
         let Some(member) = member.filter(|_| leads) else { return Self::default() };
         let index = status.last_log_index.zip(member.lag_entries).map(|(last, lag)| last.saturating_sub(lag));
-        // A member that answers the leader is in the leader's term.
+        // A member that responds to the leader is in the leader's term.
         let answers = member.silence_ms.is_some_and(|ms| ms <= SILENT_MS);
         Self { term: answers.then_some(status.term), index, lag: member.lag_entries }
     }

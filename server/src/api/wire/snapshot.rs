@@ -1,4 +1,4 @@
-//! Snapshots of etcd.
+//! Parses etcd snapshot uploads and renders snapshot metadata.
 
 use muster_proto::{
     admin::v1::{EtcdSnapshot, EtcdSnapshots},
@@ -12,14 +12,14 @@ use muster_state::{
 use super::time::timestamp;
 use crate::{api::caller::NodeCaller, operations::snapshots::SnapshotPiece};
 
-/// A piece, and who has sent it.
+/// Converts an uploaded snapshot piece, adding the identity of the node that sent it.
 pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotPiece {
     let WirePiece { id, offset, total_bytes, data, revision, rehearsed } = wire;
     let data = Bytes(data);
     SnapshotPiece { node, key, id, offset, total_bytes, data, revision, rehearsed }
 }
 
-/// A snapshot as it is shown: never its key.
+/// Renders an etcd snapshot's metadata, without its key.
 pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
     EtcdSnapshot {
         number: snapshot.number,
@@ -33,7 +33,7 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
     }
 }
 
-/// The snapshots of a cluster; `None` before it is up.
+/// Renders a cluster's etcd snapshots, or returns `None` if the cluster is not initialised yet.
 pub fn render_all(state: &State, cluster: &Cluster) -> Option<EtcdSnapshots> {
     let problem = match state.snapshot_taker(cluster) {
         _ if cluster.spec.etcd_snapshots == Some(false) => "switched off by etcdSnapshots: false",

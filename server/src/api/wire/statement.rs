@@ -1,4 +1,5 @@
-//! What machines and servers sign when they ask to be let in, and what a server is given.
+//! Parses the signed statements with which machines and servers enrol, and builds the response for
+//! an approved server.
 
 use muster_proto::enrolment::v1::{
     KnownServer, LastingKeyProof, Proof, ServerAdmitted, ServerStatement, Statement, TokenProof,
@@ -12,7 +13,7 @@ use prost::Message as _;
 
 use crate::operations::{admit_server, enrol_machine, proof::ProofAsk};
 
-/// What was proved, as it came from that address.
+/// Converts an enrolment proof received from address `from`. Does not verify it.
 pub fn proof(wire: Proof, from: &str) -> ProofAsk {
     let Proof { statement, signature, token } = wire;
     let token =
@@ -20,7 +21,7 @@ pub fn proof(wire: Proof, from: &str) -> ProofAsk {
     ProofAsk { statement: Bytes(statement), signature: Bytes(signature), token, from: from.to_owned() }
 }
 
-/// Parses the signed bytes. Nothing is verified here.
+/// Parses a server's signed join statement. Does not verify it.
 pub fn parse_server(signed: &[u8]) -> Result<admit_server::Claims, String> {
     let Ok(ServerStatement {
         nonce,
@@ -50,7 +51,7 @@ pub fn parse_server(signed: &[u8]) -> Result<admit_server::Claims, String> {
     })
 }
 
-/// What server `id` needs to run as a member.
+/// Builds the response with everything that the approved server `id` needs to run as a member.
 pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate) -> ServerAdmitted {
     let others = state.servers.values().filter(|server| server.id != id && server.standing.is_member());
     let known = |server: &muster_state::record::ServerRecord| KnownServer {
@@ -68,7 +69,7 @@ pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate)
     }
 }
 
-/// The same of a machine.
+/// Parses a machine's signed enrolment statement. Does not verify it.
 pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
     let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate, lasting_key }) =
         Statement::decode(signed)
@@ -80,7 +81,7 @@ pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
     Ok(enrol_machine::Claims { nonce, fleet, csr_der, sealing_key, facts, certificate, lasting_key })
 }
 
-/// The proof of a lasting key, as it came. Nothing is verified here.
+/// Converts a device key proof from its protobuf form. Does not verify it.
 pub fn lasting_key_proof(wire: LastingKeyProof) -> muster_trust::lasting::LastingKeyProof {
     let LastingKeyProof { public_key, signature, in_firmware } = wire;
     muster_trust::lasting::LastingKeyProof { public_key, signature, in_firmware }

@@ -1,4 +1,5 @@
-//! Tokens of both kinds: the public part, never the secret part and never the hash.
+//! Parses token requests and renders tokens. Rendered tokens contain only the public part, never
+//! the secret or its hash.
 
 use muster_cluster::{Selector, check::Faults};
 use muster_proto::admin::v1::{
@@ -16,18 +17,20 @@ use muster_state::{
 use super::time::timestamp;
 use crate::operations::OperationError;
 
-/// Characters of the public part of an enrolment token.
+/// The length of an enrolment token's public id, in characters.
 const ID_LENGTH: usize = 8;
-/// The default lifetime of an enrolment token: a working day and a night shift.
+/// The default lifetime of an enrolment token.
 const TTL_DEFAULT_MS: u64 = 24 * 3600 * 1000;
-/// The longest lifetime of an enrolment token, so that a forgotten one expires some day.
+/// The maximum lifetime of an enrolment token, so that a forgotten token eventually expires.
 const TTL_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
-/// The default lifetime of a server token, which is made just before the server is set up.
+/// The default lifetime of a server token, which is usually created just before the server is set
+/// up.
 const SERVER_TTL_DEFAULT_MS: u64 = 3600 * 1000;
-/// Longest lifetime of a server token: a week, for machines that are still on their way.
+/// The maximum lifetime of a server token. A week allows for machines that have not been delivered
+/// yet.
 const SERVER_TTL_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
 
-/// Parses a request for an enrolment token of a cluster.
+/// Parses a request to create an enrolment token for `cluster`.
 pub fn parse_create(wire: CreateTokenRequest, cluster: ClusterId) -> Result<CreateEnrolmentToken, OperationError> {
     let CreateTokenRequest { request_id: _, id, key_sha256, cluster: _, pool, node_name, ttl_seconds, uses, selector } =
         wire;
@@ -52,7 +55,7 @@ fn parse_selector(terms: &[String]) -> Result<Selector, OperationError> {
     faults.0.into_iter().next().map_or(Ok(selector), |fault| Err(OperationError::invalid(fault.field, fault.problem)))
 }
 
-/// Parses the tokens that come with a cluster file, and takes them out of the request.
+/// Parses the per-node tokens that accompany a cluster file, and removes them from the request.
 pub fn parse_node_tokens(wire: &mut ApplyClusterRequest) -> Result<NodeTokens, OperationError> {
     let tokens = std::mem::take(&mut wire.tokens).into_iter().map(|token| {
         let node = NodeName::parse(&token.node).map_err(|err| OperationError::invalid("tokens.node", err))?;
@@ -63,7 +66,7 @@ pub fn parse_node_tokens(wire: &mut ApplyClusterRequest) -> Result<NodeTokens, O
     Ok(NodeTokens { tokens, ttl_ms: parse_ttl(wire.token_ttl_seconds)?, replace: wire.replace_tokens })
 }
 
-/// Parses a request for a token with which a server may ask to join.
+/// Parses a request to create a server join token.
 pub fn parse_create_server(wire: CreateServerTokenRequest) -> Result<CreateServerToken, OperationError> {
     let CreateServerTokenRequest { request_id: _, id, key_sha256, ttl_seconds } = wire;
     let (id, key_sha256) = parse_public(id, key_sha256)?;
@@ -74,7 +77,7 @@ pub fn parse_create_server(wire: CreateServerTokenRequest) -> Result<CreateServe
     })
 }
 
-/// What the fleet is told of a token: its public part and its hash.
+/// Validates a token's public id and the hash of its public key.
 fn parse_public(id: String, key_sha256: Vec<u8>) -> Result<(TokenId, Digest), OperationError> {
     let is_id = id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit());
     if !is_id {
@@ -89,12 +92,13 @@ fn parse_public(id: String, key_sha256: Vec<u8>) -> Result<(TokenId, Digest), Op
     Ok((TokenId(id), Digest(key_sha256)))
 }
 
-/// The lifetime of an enrolment token in milliseconds; 0 for the default.
+/// Converts an enrolment token's TTL from seconds to milliseconds. 0 selects the default.
 pub fn parse_ttl(seconds: u64) -> Result<u64, OperationError> {
     bounded_ttl(seconds, TTL_DEFAULT_MS, TTL_MAX_MS)
 }
 
-/// A lifetime in milliseconds; 0 for the default, refused beyond the longest.
+/// Converts a TTL from seconds to milliseconds. 0 selects `default_ms`, and a value above `max_ms`
+/// is rejected.
 pub fn bounded_ttl(seconds: u64, default_ms: u64, max_ms: u64) -> Result<u64, OperationError> {
     match seconds.saturating_mul(1000) {
         0 => Ok(default_ms),
@@ -105,7 +109,7 @@ pub fn bounded_ttl(seconds: u64, default_ms: u64, max_ms: u64) -> Result<u64, Op
     }
 }
 
-/// An enrolment token as it is shown.
+/// Renders an enrolment token as its API message.
 pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
     let spec = state.clusters.get(&token.cluster).map(|cluster| &cluster.spec);
     let role = spec.and_then(|spec| spec.pool(&token.pool)).map(|pool| pool.role);
@@ -135,7 +139,7 @@ pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
     }
 }
 
-/// A server token as it is shown.
+/// Renders a server token as its API message.
 pub fn server(token: &ServerToken, now_ms: u64) -> Wire {
     let state = match token.used_by {
         Some(_) => TokenState::Spent,
@@ -154,7 +158,7 @@ pub fn server(token: &ServerToken, now_ms: u64) -> Wire {
     }
 }
 
-/// A bootstrap token as it is shown.
+/// Renders a bootstrap token as its API message.
 pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     let cluster = state.clusters.get(&token.cluster);
     let node = token.purpose.node().and_then(|id| state.nodes.get(id));
@@ -168,7 +172,7 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
         role: role.map(|role| role.to_string()).unwrap_or_default(),
         node_name: name.map(ToString::to_string).unwrap_or_default(),
         created: timestamp(token.created_ms),
-        // Its lifetime starts only when it is created in the cluster.
+        // The token's lifetime starts only when it is created in the cluster.
         expires: if token.state == BootstrapTokenState::Minted { None } else { timestamp(token.expires_ms) },
         uses_left: 0,
         uses: 0,
@@ -180,7 +184,7 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     }
 }
 
-/// The token's state in the cluster itself, as far as the link has seen it.
+/// Returns the token's state in the cluster, as last observed through the link.
 fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) -> &'static str {
     let link = cluster.and_then(|cluster| cluster.link.as_ref());
     match (token.differs, link.map(|link| link.condition)) {
@@ -190,8 +194,8 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
         (Some(TokenDifference::Unreadable), _) => "unreadable",
         (Some(TokenDifference::LeftOver) | None, Some(LinkCondition::Connected)) => match token.state {
             BootstrapTokenState::Minted => "not yet",
-            // The cluster deletes an expired token at once, but that is seen only at the next
-            // check.
+            // The cluster deletes an expired token immediately, but Muster observes that only at
+            // the next check.
             BootstrapTokenState::Present if !token.is_live(now_ms) => "ending",
             BootstrapTokenState::Present => "there",
             BootstrapTokenState::Ending => "ending",
@@ -201,7 +205,7 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
     }
 }
 
-/// The token's state as a word. A token that is not in the cluster yet has no expiry.
+/// Returns a bootstrap token's API state. A token that is not in the cluster yet has no expiry.
 fn bootstrap_state(token: &BootstrapToken, now_ms: u64) -> TokenState {
     let expired = token.expires_ms != 0 && now_ms >= token.expires_ms;
     match token.state {

@@ -1,9 +1,8 @@
-//! The memory that all listeners use at their limits. `tests/tests/faults/floods.rs` compares the sum with
-//! the memory limits of the systemd unit and the StatefulSet, and the figure for an unknown machine
-//! with a running server.
+//! Worst-case memory estimate for all listeners. `tests/tests/faults/floods.rs` compares the total
+//! with the memory limits of the systemd unit and the StatefulSet, and the figure per unapproved
+//! machine with a running server.
 //!
-//! Absent on purpose: the kernel's buffers of sockets, and the worst that operators and other
-//! servers can do.
+//! The estimate excludes kernel socket buffers and malicious users or servers.
 
 use muster_cli::dashboard::SIGN_IN_BYTES_MAX;
 use muster_state::limits::STATE_BYTES_MAX;
@@ -22,22 +21,21 @@ use crate::{
 };
 
 const KIB: usize = 1024;
-/// A socket and its task.
+/// The memory of a socket and its task.
 const SOCKET: usize = 8 * KIB;
-/// An idle connection with TLS, HTTP and one open call; see docs/performance.md.
+/// The memory of an idle connection with TLS, HTTP and one open call; see docs/performance.md.
 const AT_REST: usize = 40 * KIB;
-/// The same once all its buffers are in memory, as they may be in the end, and with an agent's
-/// stream; see docs/performance.md.
+/// The memory of a connection with an agent's stream, once all its buffers are resident; see
+/// docs/performance.md.
 const ATTACHED: usize = 60 * KIB;
-/// What rustls buffers of an incomplete handshake message, or of output that the peer does not
-/// read.
+/// The amount that rustls buffers for an incomplete handshake message or for unread output.
 const TLS_BUFFER: usize = 64 * KIB;
-/// An unfinished record of TLS, or frame of HTTP/2.
+/// The size of an incomplete TLS record or HTTP/2 frame.
 const FRAME: usize = 16 * KIB;
-/// How many nodes are assumed to be hostile at the same time.
+/// The assumed number of simultaneously malicious nodes.
 const HOSTILE_NODES: usize = 10;
 
-/// Bytes of a connection to the enrolment port that has every buffer full.
+/// The memory of an enrolment connection whose buffers are all full, in bytes.
 pub const STRANGER_BYTES: usize = of_machine(STRANGERS_CALLS, FROM_STRANGERS_MAX);
 
 const fn of_machine(calls: u32, message: usize) -> usize {
@@ -45,7 +43,7 @@ const fn of_machine(calls: u32, message: usize) -> usize {
     AT_REST + 4 * FRAME + MACHINES_WINDOW_BYTES as usize + calls as usize * (HEADERS_MAX as usize + message)
 }
 
-/// What takes memory when every limit is reached at once, and how many bytes.
+/// Returns each memory consumer and its size in bytes when all limits are reached at once.
 #[must_use]
 pub fn shares() -> Vec<(&'static str, u64)> {
     let with_tls = [ENROLMENT, NODES, OPERATORS, PEERS, DISCOVERY, BROWSERS];

@@ -1,4 +1,4 @@
-//! Orders the next renewal of a control plane's certificates.
+//! Plans the next renewal of a control-plane node's certificates.
 
 use muster_cluster::certificates::CertificateKind;
 use muster_state::{
@@ -8,8 +8,7 @@ use muster_state::{
 
 use super::{Planned, View};
 
-/// Of the control planes that need a renewal and may have it now, the one whose certificates end
-/// first.
+/// Plans a renewal for the eligible control-plane node whose certificates expire first.
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     let View { state, now_ms, .. } = view;
     let may_begin = |node: &&Node| {

@@ -1,4 +1,5 @@
-//! Chooses the first control plane and starts it. One per cluster, ever.
+//! Selects a cluster's first control-plane node and starts `kubeadm init` on it. Each cluster is
+//! initialised only once.
 
 use muster_state::{
     PauseReason,
@@ -19,7 +20,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     };
     let node = view.state.nodes.get(holder).filter(|node| node.may_begin())?;
     if permit.attempt != node.attempt + 1 {
-        // An operator let it try again: the same holder, a new attempt.
+        // A user requested a retry: grant the permit to the same holder for the new attempt.
         let node = node.id.clone();
         return Some(Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
     }
@@ -27,9 +28,11 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
 }
 
-/// The first control plane. If the cluster file names a node with the endpoint's address, it is
-/// that node, and it is waited for. Otherwise a node that claims that address, or else the lowest
-/// id among those that are attached: a permit that was freed must not return to a dead machine.
+/// Selects the first control-plane node.
+///
+/// If the cluster file names a node with the endpoint's address, waits for that node. Otherwise
+/// prefers a node that reports that address, and then the connected node with the lowest id, so
+/// that a freed permit does not return to a dead machine.
 fn candidate<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named =

@@ -1,5 +1,5 @@
-//! Tokens and instructions for nodes that wait to join a running cluster. They all join in
-//! parallel; only the etcd step is one at a time.
+//! Plans tokens and instructions for nodes that are waiting to join a running cluster. Nodes join
+//! in parallel; only the etcd step is serialized.
 
 use muster_state::{
     command::Instruct,
@@ -9,10 +9,10 @@ use muster_state::{
 
 use super::{Planned, View};
 
-/// The phase of `kubeadm join` that is serial in a cluster. Where it can be run alone, the rest of
-/// a join needs no permit.
+/// The `kubeadm join` phase that must run on one node at a time. If kubeadm can run it separately,
+/// the rest of the join needs no permit.
 const ETCD_PHASE: &str = "etcd-join";
-/// The feature gate of kubeadm without which that phase does nothing (kubeadm
+/// The kubeadm feature gate without which the `etcd-join` phase does nothing (kubeadm
 /// cmd/phases/join/controlplanejoin.go).
 const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
@@ -30,8 +30,8 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
         return None;
     }
     let Some(token) = view.state.coming_token(node) else {
-        // A machine that is away gets its token when it is back: tokens are minted when a node is
-        // ready.
+        // A disconnected machine gets its token when it reconnects, because tokens are created just
+        // in time.
         return (view.is_attached)(node).then(|| Planned::Mint { cluster: cluster.id.clone(), node: node.id.clone() });
     };
     if !token.is_live(view.now_ms) {
@@ -53,8 +53,8 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
     Some(Planned::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
 }
 
-/// Whether `kubeadm-certs` will still be there when the node reads it, or the node does not need
-/// it.
+/// Checks whether the `kubeadm-certs` Secret will still exist when the node reads it, or the node
+/// does not need it.
 pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
     let direct = node
         .placement()
@@ -63,16 +63,16 @@ pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &N
     direct || cluster.has_certificates(view.now_ms)
 }
 
-/// Whether a kubelet would use a certificate that is already in its default directory. Without
-/// rotation it always submits a CSR (kubelet `certificate/bootstrap.LoadClientCert`).
+/// Checks whether a kubelet would use a certificate that is already in its default directory.
+/// Without rotation it always submits a CSR (kubelet `certificate/bootstrap.LoadClientCert`).
 fn uses_issued_certificate(cluster: &Cluster) -> bool {
     let flag =
         |name| muster_kubeadm::config::flag(&cluster.spec.kubeadm.join["nodeRegistration"]["kubeletExtraArgs"], name);
     flag("cert-dir").is_none() && flag("rotate-certificates").is_none_or(|value| value == "true")
 }
 
-/// Whether the machine's kubeadm can run the etcd phase alone, and the feature gate for it is not
-/// off.
+/// Checks whether the node's kubeadm can run the etcd phase separately and its feature gate is not
+/// disabled.
 fn joins_etcd_alone(cluster: &Cluster, node: &Node) -> bool {
     let has_phase = |report: &Preflight| report.join_phases.iter().any(|phase| phase == ETCD_PHASE);
     node.preflight.as_ref().is_some_and(has_phase) && cluster.spec.kubeadm.feature_gate(ETCD_PHASE_GATE) != Some(false)

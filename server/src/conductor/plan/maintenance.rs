@@ -1,4 +1,4 @@
-//! Lets upgrades, drains and reboots go on. The rules are in [`muster_state::maintenance`].
+//! Advances upgrades, drains and reboots. The rules are in [`muster_state::maintenance`].
 
 use muster_state::{command::AdvanceMaintenance, failure::backoff_ms, maintenance::Wait, record::Cluster};
 

@@ -1,5 +1,5 @@
-//! Passes the `etcd-join` permit on. If a holder failed, evidence is needed first: a later list
-//! of etcd's members.
+//! Grants the `etcd-join` permit to the next node. After a holder fails, a newer etcd member list
+//! is required first.
 
 use muster_cluster::Cause;
 use muster_state::{
@@ -19,7 +19,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     let node = view.state.nodes.get(&holder);
     if let Some(node) = node.filter(|node| wants(node) && permit.attempt < node.attempt && !waits(view, cluster, node))
     {
-        // The holder itself tries again: nobody else may have come in between.
+        // The holder is retrying, and no other node may take the permit in between.
         return Some(grant(cluster, node));
     }
     if !permit.evidence_wanted {
@@ -29,7 +29,8 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     drop_learner(cluster, &permit).filter(|left| seen.removal(&left.member).is_none()).map(Planned::propose)
 }
 
-/// The command to remove a learner that the holder left behind and that blocks the permit.
+/// Returns the command that removes an etcd learner which the holder left behind and which blocks
+/// the permit.
 fn drop_learner(cluster: &Cluster, permit: &Permit) -> Option<DropEtcdLearner> {
     let left = &left_behind(cluster, permit)?.member;
     let peer_url = left.peer_urls.first()?.clone();
@@ -40,14 +41,15 @@ fn grant(cluster: &Cluster, node: &Node) -> Planned {
     Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::EtcdJoin, node: node.id.clone() })
 }
 
-/// Whether something keeps the node from joining etcd now.
+/// Checks whether the node is currently blocked from joining etcd.
 fn waits(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
     view.state.etcd_hindrance(&cluster.id, node).is_some()
 }
 
-/// The next holder, among the nodes that can proceed. First a node at the last holder's address,
-/// since that holder may have left a learner in etcd. Then one whose agent is attached, then the
-/// longest waiting, then the lowest id.
+/// Selects the next permit holder among the nodes that can proceed.
+///
+/// Prefers a node at the previous holder's address, since that holder may have left a learner in
+/// etcd. Ties are broken by a connected agent, then the longest wait, then the lowest id.
 fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next =
         |node: &&Node| node.locked.is_none() && node.is_proven() && wants(node) && !waits(view, cluster, node);
@@ -60,14 +62,15 @@ fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     waiting.min_by_key(turn)
 }
 
-/// A step that still runs after an operator has freed its permit can't be granted another.
+/// Checks whether the node's current step is waiting for the `etcd-join` permit. A step that is
+/// still running after its permit was freed does not qualify.
 fn wants(node: &Node) -> bool {
     let step = node.current_step().filter(|step| step.state == JobState::Waiting);
     step.is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin))
 }
 
-/// Fails each attempt whose permit an operator has freed in the middle of its step. That step would
-/// never be open again. The agent then resumes the join, or resets the machine if that is safe.
+/// Fails each attempt whose permit a user freed while its step was running, because that step could
+/// never continue. The agent then resumes the join, or resets the machine if that is safe.
 pub(super) fn taken_away(view: View<'_>) -> impl Iterator<Item = Planned> {
     // Only control planes hold permits.
     let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));

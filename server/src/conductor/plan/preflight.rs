@@ -1,4 +1,4 @@
-//! Judges reports that have not been judged yet.
+//! Evaluates new preflight reports.
 
 use muster_cluster::requirements::NOT_CHECKED;
 use muster_state::command::JudgePreflight;

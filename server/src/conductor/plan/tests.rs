@@ -1,5 +1,5 @@
-//! The planner against the state, with machines that do what they are told: no clock, no I/O, every
-//! decision visible.
+//! Tests of the planner against the state machine, with simulated machines and no real clock or
+//! I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,7 @@ fn mk_pool(name: &str, role: Role, nodes: &[String]) -> Pool {
     Pool { admission: Some(Admission::Bound), nodes: nodes.iter().map(named).collect(), ..Pool::new(name, role) }
 }
 
-/// A fleet whose machines obey.
+/// A simulated fleet whose machines follow their instructions.
 #[derive(Clone)]
 struct World {
     state: State,
@@ -44,10 +44,10 @@ struct World {
     now_ms: u64,
     minted: u32,
     attached: BTreeSet<NodeId>,
-    /// Nodes whose next report of that step is a failure.
+    /// The steps that fail on their next run, and whether each failure is clean.
     fails: BTreeMap<(NodeId, &'static str), bool>,
     etcd: Vec<EtcdMember>,
-    /// The IDs of the members that do not answer.
+    /// The ids of the unreachable etcd members.
     etcd_down: BTreeSet<String>,
     /// Whether the leader's requests to the API server and to etcd succeed.
     api_is_up: bool,
@@ -105,7 +105,7 @@ impl World {
         world
     }
 
-    /// The kubeadm of its machines runs no phase of a join alone.
+    /// Makes every machine's kubeadm unable to run join phases separately.
     fn with_whole_joins(mut self) -> Self {
         for node in self.state.nodes.values_mut() {
             node.preflight.as_mut().expect("a report").join_phases.clear();
@@ -170,7 +170,7 @@ impl World {
         plan(View { state: &self.state, now_ms: self.now_ms, is_attached, sweeps: true })
     }
 
-    /// Plans and proposes until nothing is planned any more.
+    /// Plans and executes actions until the plan is empty.
     fn conduct(&mut self) {
         for _ in 0..100 {
             let planned = self.plan();
@@ -184,7 +184,7 @@ impl World {
 
     fn carry_out(&mut self, planned: Planned) {
         let (state, now_ms) = (&mut self.state, self.now_ms);
-        // Refusals are part of the game: the state moves on while a plan is carried out.
+        // Refusals are expected, because the state changes while a plan is executed.
         let _ = match planned {
             Planned::Propose(command) => state.apply_command(now_ms, *command).map(|_| ()),
             Planned::Snapshot { .. } => panic!("no upgrade runs"),
@@ -203,7 +203,7 @@ impl World {
         };
     }
 
-    /// Every machine does its next open step, and then the leader its part.
+    /// Runs the next open step on every connected machine, and then one round of the leader's work.
     fn machines_act(&mut self) {
         for id in &self.attached.clone() {
             self.step(id);
@@ -275,20 +275,20 @@ impl World {
 }
 
 #[test]
-fn a_fleet_becomes_ready_with_one_init_and_one_etcd_join_at_a_time() {
+fn fleet_becomes_ready_with_single_init_and_serial_etcd_joins() {
     let mut world = World::new("v1.36.2", 3, 8);
     world.run(30);
     assert!(world.all_ready(), "{:?}", world.state.nodes.values().map(|n| (n.label(), n.phase)).collect::<Vec<_>>());
     let permit = world.state.clusters[&world.cluster].permit(PermitKind::EtcdJoin);
     assert_eq!((permit.holder, permit.grants), (None, 2));
-    // Every token that was made for a node is gone from the cluster.
+    // Every token that was created for a node has been deleted from the cluster.
     assert!(world.state.bootstrap_tokens.values().all(|token| {
         token.id.as_str() == "first0" || token.state == muster_state::record::BootstrapTokenState::Deleted
     }));
 }
 
 #[test]
-fn init_moves_to_another_node_only_after_a_clean_failure() {
+fn init_moves_to_another_node_after_clean_failure() {
     let mut world = World::new("v1.36.2", 2, 0);
     world.fails.insert((NodeId::from("id-cp0"), "init"), true);
     world.run(30);
@@ -298,7 +298,7 @@ fn init_moves_to_another_node_only_after_a_clean_failure() {
 }
 
 #[test]
-fn an_init_that_failed_without_a_reset_is_resumed_on_the_same_node() {
+fn init_resumes_on_same_node_after_unclean_failure() {
     let mut world = World::new("v1.36.2", 2, 1);
     for _ in 0..120 {
         world.fails.insert((NodeId::from("id-cp0"), "init"), false);
@@ -315,7 +315,7 @@ fn an_init_that_failed_without_a_reset_is_resumed_on_the_same_node() {
 }
 
 #[test]
-fn a_worker_that_fails_cleanly_comes_back_with_a_fresh_token() {
+fn worker_retries_with_new_token_after_clean_failure() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.fails.insert((NodeId::from("id-w0"), "join"), true);
     world.run(30);
@@ -324,7 +324,7 @@ fn a_worker_that_fails_cleanly_comes_back_with_a_fresh_token() {
 }
 
 #[test]
-fn joins_wait_while_the_leader_cannot_reach_the_api() {
+fn joins_wait_while_cluster_api_is_unreachable() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.api_is_up = false;
     world.run(14);
@@ -336,7 +336,7 @@ fn joins_wait_while_the_leader_cannot_reach_the_api() {
 }
 
 #[test]
-fn a_kubelet_newer_than_its_control_plane_is_held_back() {
+fn kubelet_newer_than_control_plane_fails_preflight() {
     let mut world = World::new("v1.35.0", 1, 0);
     world.enrol_versioned("late", "v1.36.2");
     world.run(5);
@@ -357,7 +357,7 @@ impl World {
 }
 
 #[test]
-fn a_failure_after_init_is_retried_in_place_and_nothing_is_initialised_again() {
+fn failure_after_init_is_retried_without_second_init() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.fails.insert((NodeId::from("id-cp0"), JobKind::WaitReady.step_id()), true);
     world.run(60);
@@ -367,7 +367,7 @@ fn a_failure_after_init_is_retried_in_place_and_nothing_is_initialised_again() {
 }
 
 #[test]
-fn nothing_is_planned_for_machines_that_have_not_proved_themselves_since_a_restore() {
+fn unverified_nodes_get_no_actions_after_restore() {
     for rounds in 0..12 {
         let mut world = World::new("v1.36.2", 3, 2);
         world.fails.insert((NodeId::from("id-w0"), "join"), true);

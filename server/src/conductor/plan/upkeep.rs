@@ -1,10 +1,11 @@
-//! Has machines restore the settings that an upgrade or a renewal took from them.
+//! Plans drift correction, in which nodes restore the settings that an upgrade or certificate
+//! renewal overwrote.
 
 use muster_state::{command::KeepMachine, record::Cluster};
 
 use super::{Planned, View};
 
-/// The most machines of a cluster that are given a check in one plan.
+/// The maximum number of drift checks per cluster in one plan.
 const MACHINES_MAX: usize = 64;
 
 pub(super) fn plan(View { state, now_ms, sweeps, .. }: View<'_>, cluster: &Cluster) -> Vec<Planned> {

@@ -14,7 +14,7 @@ struct TestHost {
     config: Config,
     timeout: Duration,
     missing_program: &'static str,
-    /// The `systemctl` verbs of the last run that change something.
+    /// The state-changing `systemctl` verbs issued by the last run.
     verbs: RefCell<Vec<String>>,
 }
 
@@ -58,7 +58,7 @@ impl TestHost {
 }
 
 #[test]
-fn creates_a_key_once_and_waits_for_the_service() {
+fn init_creates_key_once_and_waits_for_service() {
     let host = TestHost::new();
     host.add_data("lost+found");
     let printed = host.init(false, &[STOPPED, STOPPED, STARTING, READY]).unwrap();
@@ -75,7 +75,7 @@ fn creates_a_key_once_and_waits_for_the_service() {
 }
 
 #[test]
-fn no_start_creates_only_the_key_and_each_host_gets_its_own() {
+fn no_start_only_creates_unique_key() {
     let keys = [TestHost::new(), TestHost::new()].map(|host| {
         assert!(host.init(true, &[STOPPED]).unwrap().contains("muster-on-disk server join"));
         assert!(host.verbs.borrow().is_empty());
@@ -85,7 +85,7 @@ fn no_start_creates_only_the_key_and_each_host_gets_its_own() {
 }
 
 #[test]
-fn existing_data_never_gets_a_new_key() {
+fn init_refuses_new_key_for_existing_data() {
     let host = TestHost::new();
     host.add_data("log");
     for no_start in [false, true] {
@@ -97,7 +97,7 @@ fn existing_data_never_gets_a_new_key() {
 }
 
 #[test]
-fn a_missing_prerequisite_changes_nothing() {
+fn missing_prerequisite_changes_nothing() {
     for (missing_program, states, fix) in [
         ("", &["LoadState=not-found"][..], "deb or rpm"),
         ("", &["LoadState=masked"], "unmask"),
@@ -112,7 +112,7 @@ fn a_missing_prerequisite_changes_nothing() {
 }
 
 #[test]
-fn a_failed_start_shows_the_current_log_and_a_fix() {
+fn failed_start_shows_current_log_and_fix() {
     let host = TestHost { timeout: Duration::ZERO, ..TestHost::new() };
     for (state, exit, fix) in [
         (CRASHED.to_owned(), Exit::Failed, "that the log names"),
@@ -128,7 +128,7 @@ fn a_failed_start_shows_the_current_log_and_a_fix() {
 }
 
 #[test]
-fn a_server_with_a_key_file_gets_no_credential() {
+fn key_file_config_creates_no_credential() {
     let mut host = TestHost::new();
     host.config.seal = config::Seal::default();
     let failure = host.init(false, &[STOPPED, &CRASHED.replace("=1", "=243")]).unwrap_err();
@@ -136,13 +136,13 @@ fn a_server_with_a_key_file_gets_no_credential() {
 }
 
 #[test]
-fn the_packaged_unit_loads_the_credential() {
+fn packaged_unit_loads_seal_credential() {
     let unit = include_str!("../../../../deploy/systemd/muster.service");
     assert!(unit.contains(&format!("\nLoadCredentialEncrypted=seal-key:{CREDENTIAL}\n")));
 }
 
 #[test]
-fn a_command_gets_its_input_and_reports_its_error() {
+fn run_command_passes_stdin_and_reports_stderr() {
     assert_eq!(run_command(&["cat"], b"key").unwrap(), "key");
     assert!(run_command(&["sh", "-c", "printf 'no %s' TPM >&2; exit 1"], b"key").unwrap_err().contains("no TPM"));
 }

@@ -1,4 +1,4 @@
-//! A fleet of one real server with its enrolment listener on a real socket, and hosts that ask it.
+//! Tests of server joins against a single-server fleet with a real enrolment listener.
 
 use std::{net::Ipv4Addr, sync::Arc};
 
@@ -106,7 +106,7 @@ impl Host {
         }
     }
 
-    /// Asks, and has an operator approve whatever waits.
+    /// Requests to join and approves the request once it is pending.
     async fn join(&self, served: &Served, token: Option<&Zeroizing<String>>) -> Result<Membership, JoinError> {
         let (ledger, key) = (served.server.ledger.clone(), self.key.fingerprint());
         let mut approve = |seen: Pending| {
@@ -129,7 +129,7 @@ fn reason(outcome: Result<Membership, JoinError>) -> String {
 }
 
 #[tokio::test]
-async fn an_approved_host_gets_a_certificate_for_its_own_key_and_the_same_one_when_it_asks_again() {
+async fn approved_server_gets_certificate_and_retry_is_idempotent() {
     let served = Served::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let membership = host.join(&served, Some(&token)).await.unwrap();
@@ -138,14 +138,14 @@ async fn an_approved_host_gets_a_certificate_for_its_own_key_and_the_same_one_wh
     let record = served.server.ledger.read(|state| state.server(2).cloned()).unwrap();
     assert_eq!(record.sealing_key.0, host.sealing.public().as_bytes());
     assert_eq!((record.address.as_str(), record.key), ("192.0.2.7:9446", host.key.fingerprint()));
-    // Without the token: it was used, and the keys are what counts.
+    // No token is needed: it is spent, and the keys identify the server.
     let again = host.join(&served, None).await.unwrap();
     assert_eq!(again.chain, membership.chain);
     served.stop().await;
 }
 
 #[tokio::test]
-async fn a_token_lets_one_server_ask_and_a_second_one_is_an_alarm() {
+async fn server_token_is_single_use_and_reuse_raises_event() {
     let served = Served::start().await;
     let token = served.token("aaaaaaaa").await;
     assert_eq!(reason(Host::new().join(&served, None).await), "ServerTokenUnknown");
@@ -160,7 +160,7 @@ async fn a_token_lets_one_server_ask_and_a_second_one_is_an_alarm() {
 }
 
 #[tokio::test]
-async fn a_host_without_a_token_or_with_one_that_it_made_up_writes_nothing_into_the_log() {
+async fn missing_or_guessed_token_writes_no_log_entry() {
     let served = Served::start().await;
     served.token("aaaaaaaa").await;
     let last_index = async || served.server.ledger.peer().promised().await.unwrap().0;
@@ -174,7 +174,7 @@ async fn a_host_without_a_token_or_with_one_that_it_made_up_writes_nothing_into_
 }
 
 #[tokio::test]
-async fn a_removed_server_and_a_host_with_the_wrong_pin_get_nothing() {
+async fn join_fails_for_removed_server_and_wrong_pin() {
     let served = Served::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     host.join(&served, Some(&token)).await.unwrap();
@@ -190,7 +190,7 @@ async fn a_removed_server_and_a_host_with_the_wrong_pin_get_nothing() {
 }
 
 #[tokio::test]
-async fn a_server_without_the_fleets_keys_sends_the_host_to_another_one() {
+async fn server_without_fleet_keys_returns_retryable_error() {
     let served = Served::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let keys = served.server.keys().unwrap();
@@ -204,7 +204,7 @@ async fn a_server_without_the_fleets_keys_sends_the_host_to_another_one() {
 }
 
 #[tokio::test]
-async fn what_a_machine_signed_or_another_key_signed_asks_for_nothing() {
+async fn agent_signature_or_wrong_key_signature_is_rejected() {
     use crate::operations::admit_server::{Claims, request};
     let served = Served::start().await;
     let (host, other, token) = (Host::new(), Host::new(), served.token("aaaaaaaa").await);

@@ -1,11 +1,12 @@
-//! Whose a cordon is, and the patch that sets or lifts Muster's. Pure.
+//! Determines who owns a Node's cordon, and builds the patch that sets or removes Muster's cordon.
+//! Performs no I/O.
 
 use muster_cluster::drain::CORDONED_BY;
 use serde_json::{Value, json};
 
 use crate::kubernetes::call::{items, text};
 
-/// The name under which the API server notes in `managedFields` that Muster has set the cordon.
+/// The field manager name under which Muster's cordon appears in `managedFields`.
 pub(super) const MANAGER: &str = "muster-drain";
 
 pub(super) fn is_cordoned(node: &Value) -> bool {
@@ -16,25 +17,26 @@ fn is_marked(node: &Value) -> bool {
     node["metadata"]["annotations"][CORDONED_BY].is_string()
 }
 
-/// The entries of `managedFields` of those who have set the cordon.
+/// Returns the `managedFields` entries that own `spec.unschedulable`.
 fn setters(node: &Value) -> impl Iterator<Item = &Value> {
     let entries = items(&node["metadata"]["managedFields"]).iter();
     entries.filter(|entry| entry["fieldsV1"]["f:spec"]["f:unschedulable"].is_object())
 }
 
-/// Whether the cordon of a Node is Muster's. The annotation alone does not say that: it stays when
-/// somebody lifts the cordon and sets one of their own.
+/// Checks whether Muster set a Node's cordon. The annotation alone is not enough, because it
+/// remains if someone else uncordons the Node and cordons it again.
 pub(super) fn is_musters(node: &Value) -> bool {
     is_marked(node) && setters(node).all(|entry| entry["manager"] == MANAGER)
 }
 
-/// When the cordon was set, as the API server writes times; empty if that is not known.
+/// Returns the RFC 3339 time at which the Node was cordoned, or an empty string if it is unknown.
 pub(super) fn since(node: &Value) -> &str {
     setters(node).map(|entry| text(&entry["time"])).max().unwrap_or_default()
 }
 
-/// The merge patch that sets Muster's cordon with that reason, or without one lifts it; `None` if
-/// the Node needs none. It applies only to the version that was read.
+/// Builds the merge patch that cordons a Node with the reason `why`, or removes Muster's cordon if
+/// `why` is `None`. Returns `None` if no change is needed. The patch is conditional on the Node's
+/// resourceVersion.
 pub(super) fn patch(node: &Value, why: Option<&str>) -> Option<Value> {
     let is_ours = is_cordoned(node) && is_musters(node);
     let (mark, spec) = match why {
@@ -70,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn cordon_and_annotation_come_and_go_in_one_patch_of_the_version_that_was_read() {
+    fn cordon_and_annotation_change_in_one_conditional_patch() {
         let (free, ours) = (mk_node(None, false), mk_node(Some(MANAGER), true));
         assert_eq!(patch(&free, Some("reboot")), mk_patch("reboot".into(), json!({ "unschedulable": true })));
         assert_eq!(patch(&ours, None), mk_patch(Value::Null, json!({ "unschedulable": null })));
@@ -78,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cordon_of_somebody_else_is_neither_marked_nor_lifted_even_beside_an_old_annotation() {
+    fn foreign_cordon_is_not_annotated_or_removed() {
         for why in [Some("reboot"), None] {
             assert_eq!(patch(&mk_node(Some("kubectl"), false), why), None);
             assert_eq!(patch(&mk_node(Some(MANAGER), false), why), None, "somebody has taken it over");

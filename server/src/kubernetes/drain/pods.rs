@@ -1,4 +1,4 @@
-//! Which Pods have to leave a Node, and the words for why one is still there. Pure.
+//! Decides which Pods a drain evicts, and describes why a Pod still blocks it. Performs no I/O.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -7,55 +7,59 @@ use serde_json::Value;
 use super::cordon;
 use crate::kubernetes::call::{Answer, items, text};
 
-/// A scheduler may place a Pod on a Node in the moment of its cordon, but not this much later.
+/// The time after a cordon during which the scheduler may still place a Pod on the Node.
 const SCHEDULED_WITHIN: Duration = Duration::from_secs(5);
-/// A Pod that came after the cordon is taken for the successor of an evicted one for this long.
+/// The time for which a Pod created after the cordon is treated as the replacement of an evicted
+/// Pod.
 const SUCCESSOR_FOR: Duration = Duration::from_secs(5 * 60);
-/// How long after the end of its grace period a Pod counts as stuck.
+/// The time after the end of its grace period at which a terminating Pod counts as stuck.
 const STUCK_AFTER: Duration = Duration::from_secs(30);
 
-/// What a drain does with a Pod.
+/// The action that a drain takes for a Pod.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Fate {
-    /// It does not hold the drain up.
+    /// The Pod is ignored and does not block the drain.
     Stays,
     Evict,
-    /// It would come back after an eviction. It stays, and holds the drain up only by its budget.
+    /// The Pod would be recreated on this Node, so it is not evicted. It blocks the drain only if
+    /// its PodDisruptionBudget rejects a dry-run eviction.
     AskBudget,
-    /// It holds the drain up, and an eviction would not help.
+    /// The Pod blocks the drain, and an eviction would not help.
     Waits(Held),
 }
 
-/// Why a Pod is still on its Node. First come the reasons that need a person.
+/// The reason why a Pod is still on its Node. Reasons that need manual action sort first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Held {
     TwoBudgets,
     NoController,
-    /// It should have ended at this time.
+    /// The Pod is stuck terminating. Contains its deletion timestamp.
     Stuck(String),
-    /// In the API server's words, which name the budget.
+    /// A PodDisruptionBudget prevents the eviction. Contains the API server's message, which names
+    /// the budget.
     Budget(String),
     Refused(String),
     Ending,
-    /// The round had no time left for it.
+    /// The round ran out of time before evicting the Pod.
     Next,
 }
 
 impl Held {
-    /// Of an eviction that did not succeed; `None` if the Pod is gone.
+    /// Classifies the response to a failed eviction. Returns `None` if the Pod no longer exists.
     pub(super) fn of_refusal(answer: &Answer) -> Option<Self> {
         let message = answer.message();
         match answer.code {
             404 if answer.body["kind"] == "Status" => None,
             429 if answer.body["details"]["causes"][0]["reason"] == "DisruptionBudget" => Some(Self::Budget(message)),
-            // The Pod of that name is another one by now. The next round sees where it runs.
+            // The Pod was replaced by another with the same name. The next round finds out where it
+            // runs.
             409 => Some(Self::Ending),
             _ if message.contains("more than one PodDisruptionBudget") => Some(Self::TwoBudgets),
             _ => Some(Self::Refused(message)),
         }
     }
 
-    /// `pod` is `namespace/name`.
+    /// Formats the reason as a message. `pod` is `namespace/name`.
     pub(super) fn sentence(&self, pod: &str) -> String {
         let namespace = pod.split('/').next().unwrap_or_default();
         match self {
@@ -75,7 +79,8 @@ impl Held {
     }
 }
 
-/// `node` is its Node, with a cordon. With `force` a Pod without a controller is evicted too.
+/// Decides what a drain does with `pod` on the cordoned `node`. With `force`, Pods without a
+/// controller are also evicted.
 pub(super) fn fate(pod: &Value, node: &Value, force: bool, now_ms: u64) -> Fate {
     let metadata = &pod["metadata"];
     let controller = items(&metadata["ownerReferences"]).iter().find(|owner| owner["controller"] == true);
@@ -91,11 +96,13 @@ pub(super) fn fate(pod: &Value, node: &Value, force: bool, now_ms: u64) -> Fate 
         return match (is_stuck, conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown")) {
             (false, _) => Fate::Waits(Held::Ending),
             (true, false) => Fate::Waits(Held::Stuck(end.to_owned())),
-            // Only the kubelet can say that a Pod has ended, and this one is silent.
+            // Only the kubelet can confirm that a Pod has terminated, and this kubelet is
+            // unreachable.
             (true, true) => Fate::Stays,
         };
     }
-    // A Pod that tolerates the cordon or names its Node comes back after each eviction.
+    // A Pod that tolerates the cordon or sets `nodeName` is recreated on this Node after each
+    // eviction.
     let times = time(cordon::since(node)).zip(time(text(&metadata["creationTimestamp"])));
     let is_successor =
         times.is_some_and(|(since, made)| made >= since + SCHEDULED_WITHIN && now < made + SUCCESSOR_FOR);
@@ -116,7 +123,7 @@ mod tests {
 
     use super::*;
 
-    /// Ten minutes after the cordon.
+    /// The current time in these tests: 10 minutes after the cordon.
     const NOW_MS: u64 = 1_200_000;
 
     fn fate_on(ready: &str, force: bool, owner: &str, change: impl Fn(&mut Value)) -> Fate {
@@ -129,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_of_daemon_sets_and_static_and_finished_ones_stay_and_one_without_a_controller_needs_force() {
+    fn drain_skips_daemonset_static_and_finished_pods() {
         assert_eq!(fate_on("True", false, "ReplicaSet", |_| {}), Fate::Evict);
         assert_eq!(fate_on("True", true, "DaemonSet", |_| {}), Fate::Stays);
         let mirror = |pod: &mut Value| pod["metadata"]["annotations"]["kubernetes.io/config.mirror"] = "1".into();
@@ -140,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_that_has_just_come_back_to_the_cordoned_node_stays_and_an_older_one_is_evicted() {
+    fn recently_recreated_pod_is_not_evicted_again() {
         let made =
             |owner, at: &str| fate_on("True", false, owner, |pod| pod["metadata"]["creationTimestamp"] = at.into());
         assert_eq!(made("ReplicaSet", "1970-01-01T00:19:00Z"), Fate::AskBudget);
@@ -149,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_that_does_not_end_is_named_unless_its_kubelet_is_silent() {
+    fn stuck_pod_blocks_drain_unless_kubelet_is_unreachable() {
         let ending =
             |ready, at: &str| fate_on(ready, false, "Job", |pod| pod["metadata"]["deletionTimestamp"] = at.into());
         let (soon, long_ago) = ("1970-01-01T00:19:50Z", "1970-01-01T00:11:00Z");

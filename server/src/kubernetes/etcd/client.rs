@@ -1,5 +1,5 @@
-//! A client for etcd's own API: lists the members with their status, and removes one. Every call
-//! has a timeout.
+//! An etcd API client that lists members with their status and removes members. Every call has a
+//! timeout.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -23,30 +23,30 @@ use tonic::{
 
 use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Target};
 
-/// The timeout for a response. etcd itself gives up on a quorum after a few seconds.
+/// The timeout for one call. etcd itself stops waiting for a quorum after a few seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
-/// A list of 64 members with long names has a tenth of this.
+/// The maximum response size: about 10 times the size of a list of 64 members with long names.
 pub(super) const ANSWER_BYTES_MAX: usize = 256 * 1024;
-/// The most client URLs of one member that are tried.
+/// The maximum number of client URLs to try per member.
 const URLS_TRIED: usize = 2;
 
-/// Why a removal failed.
+/// The error returned when removing an etcd member fails.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EtcdError {
     /// No member gave a usable response. A retry may succeed.
     #[error("{0}")]
     Unreachable(String),
-    /// etcd refused the request. A retry will not help.
+    /// etcd rejected the request. A retry will not help.
     #[error("{0}")]
     Refused(String),
 }
 
-/// A client of one cluster's etcd, for the lifetime of one certificate.
+/// A client for one cluster's etcd, valid for the lifetime of one client certificate.
 pub(super) struct Client {
     dialer: Dialer,
-    /// The members of the last list.
+    /// The most recent member list.
     members: Vec<Member>,
-    /// The destination that gave the last linearizable list.
+    /// The destination that returned the last linearizable member list.
     quorate: Option<Destination>,
     /// Open connections. Locked only for a map operation, never across an await.
     channels: Mutex<BTreeMap<Destination, Channel>>,
@@ -59,11 +59,11 @@ impl Client {
         Self { dialer, members: Vec::new(), quorate: None, channels: Mutex::default() }
     }
 
-    /// Lists the members, with a linearizable read if there is a quorum, and asks each for its
-    /// status. `seeds` are asked while no known member answers; they also supply the tunnels.
+    /// Lists the members, with a linearizable read if there is a quorum, and queries the status of
+    /// each. `seeds` are queried if no known member responds; they also provide the tunnel routes.
     ///
     /// # Errors
-    /// The error of each destination, by node name, if none gives a usable list.
+    /// Returns each destination's error, by node name, if none returns a usable list.
     pub(super) async fn observe(&mut self, seeds: &[Destination]) -> Result<EtcdReport, Vec<(String, ConnectError)>> {
         let mut statuses = Statuses::new();
         self.ask_each(self.members.iter().filter_map(|it| destination(it, seeds)).collect(), &mut statuses).await;
@@ -85,7 +85,7 @@ impl Client {
         Ok(EtcdReport { has_quorum: self.quorate.is_some(), members: reports })
     }
 
-    /// Asks those of `destinations` for their status that are not in `statuses` yet.
+    /// Queries the status of each destination that is not yet in `statuses`.
     async fn ask_each(&self, mut destinations: Vec<Destination>, statuses: &mut Statuses) {
         destinations.retain(|destination| statuses.iter().all(|(asked, _)| asked != destination));
         let asking = destinations.into_iter().map(|destination| async move {
@@ -95,7 +95,7 @@ impl Client {
                     .status(StatusRequest {})
                     .await
             };
-            // A connection that was kept may have been closed since, with its tunnel.
+            // A cached connection may have been closed along with its tunnel, so retry once.
             let was_open = self.channels.lock().contains_key(&destination);
             let mut answer = self.call(&destination, status).await;
             if was_open && matches!(answer, Ok(Err(_))) {
@@ -107,8 +107,8 @@ impl Client {
         statuses.extend(join_all(asking).await);
     }
 
-    /// Returns the members, with the destination that listed them if it did so linearizably. The
-    /// status of a member whose list is unusable is replaced by that error.
+    /// Returns the member list and, if the read was linearizable, the destination that served it.
+    /// If a member returns an unusable list, its entry in `statuses` is replaced by the error.
     async fn list(&self, statuses: &mut Statuses) -> Option<(Vec<Member>, Option<Destination>)> {
         for linearizable in [true, false] {
             let answered =
@@ -144,8 +144,8 @@ impl Client {
         None
     }
 
-    /// Removes a member, through the one that gave the last linearizable list. An unknown member
-    /// counts as removed.
+    /// Removes a member through the destination that served the last linearizable list. An unknown
+    /// member counts as removed.
     pub(super) async fn remove(&self, id: &str) -> Result<(), EtcdError> {
         let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Refused(format!("{id:?} is no member's id")))?;
         let destination = self.quorate.as_ref().ok_or_else(|| EtcdError::Unreachable("etcd has no quorum".into()))?;
@@ -158,7 +158,7 @@ impl Client {
         }
     }
 
-    /// Makes one call. It connects if necessary, and drops the connection if the call fails.
+    /// Makes one gRPC call. Connects if necessary, and drops the connection if the call fails.
     async fn call<A, F: Future<Output = tonic::Result<tonic::Response<A>>>>(
         &self,
         destination: &Destination,
@@ -182,8 +182,8 @@ fn status_of<'a>(member: &Member, statuses: &'a Statuses) -> Option<&'a StatusRe
     statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).find(|status| status.member_id() == Some(member.id))
 }
 
-/// Returns the routes to a member: its client URLs, and the tunnel of the control plane with its
-/// name or address. `None` if it has never started.
+/// Returns the routes to a member: its client URLs, and the tunnel of the control plane with the
+/// same name or address. Returns `None` if the member has never started.
 fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
     let direct: Vec<Target> = member.client_ur_ls.iter().take(URLS_TRIED).filter_map(|url| target(url)).collect();
     let planes = || seeds.iter().filter(|seed| !seed.node_name.is_empty());
@@ -218,14 +218,14 @@ fn of_removal(status: &Status) -> Result<(), EtcdError> {
     }
 }
 
-/// Whether this etcd version lists members linearizably. Before 3.5 a member returns only its own
-/// view, which proves nothing.
+/// Checks whether this etcd version supports linearizable member lists. Before 3.5, a member
+/// returns only its local view, which may be stale.
 fn lists_by_majority(version: &str) -> bool {
     let mut numbers = version.split('.').map(str::parse::<u32>);
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (3, 5))
 }
 
-/// The host and port of a member's https URL.
+/// Parses the host and port of a member's HTTPS URL.
 pub(super) fn target(url: &str) -> Option<Target> {
     let url: Uri = url.parse().ok().filter(|url: &Uri| url.scheme_str() == Some("https"))?;
     let host = url.host()?.trim_start_matches('[').trim_end_matches(']').to_owned();
@@ -235,7 +235,7 @@ pub(super) fn target(url: &str) -> Option<Target> {
 /// Connects to one member, which must present a certificate from etcd's CA.
 pub(super) async fn connect(dialer: &Dialer, destination: &Destination) -> Result<Channel, ConnectError> {
     let stream = dialer.dial(destination).await?;
-    // "http": tonic must not try TLS a second time.
+    // The stream already uses TLS, so "http" stops tonic from adding a second TLS layer.
     let connected = Connector::once(stream.io, "not connected").connect(Endpoint::from_static("http://etcd")).await;
     connected.map_err(|error| failure(destination, &error.to_string()))
 }
@@ -245,7 +245,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_secure_url_with_a_port_leads_anywhere() {
+    fn member_url_requires_https_and_port() {
         let at = |url| target(url).map(|target| (target.host, target.port));
         assert_eq!(at("https://192.0.2.1:2379"), Some(("192.0.2.1".into(), 2379)));
         assert_eq!(at("https://[2001:db8::1]:2379"), Some(("2001:db8::1".into(), 2379)));
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_counts_from_etcd_3_5_on() {
+    fn linearizable_member_list_requires_etcd_3_5() {
         for (version, counts) in
             [("3.4.16", false), ("3.5.0", true), ("3.10.1-rc.0", true), ("4.0.0", true), ("", false)]
         {
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn what_etcd_says_to_a_removal_is_final_or_passes() {
+    fn removal_errors_are_classified_as_permanent_or_retryable() {
         let of = |code| of_removal(&Status::new(code, "etcdserver: so"));
         assert!(of(Code::NotFound).is_ok());
         for code in [Code::FailedPrecondition, Code::PermissionDenied] {

@@ -1,5 +1,5 @@
-//! Observes a cluster's etcd by the best available means: with a certificate from etcd's CA if
-//! Muster holds its key, and otherwise by asking the agent of a control plane.
+//! Observes a cluster's etcd: directly with a client certificate if Muster holds the etcd CA key,
+//! and otherwise through the agent of a control plane.
 
 use std::{
     sync::Arc,
@@ -26,20 +26,21 @@ use crate::{
     operations::{Server, link_identity},
 };
 
-/// kubeadm's port for etcd's clients.
+/// The etcd client port that kubeadm configures.
 const CLIENT_PORT: u16 = 2379;
-/// The most destinations that are asked for a first list.
+/// The maximum number of destinations to query for the initial member list.
 const SEEDS_MAX: usize = 16;
-/// The timeout for an agent's report. The agent gives up after eight seconds.
+/// The timeout for an agent's etcd report. The agent's own timeout is 8 seconds.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The result of one observation.
 pub(in crate::kubernetes) enum Observed {
-    /// At least one member has answered.
+    /// At least one member responded.
     Report(EtcdReport),
-    /// No member has answered. Holds the errors, each with the name of its node if that is known.
+    /// No member responded. Contains the errors, each with its node name if known.
     Failed(Vec<(String, ConnectError)>),
-    /// Muster has no access: etcd is external, or there is neither its CA key nor an agent.
+    /// Muster has no access: etcd is external, or Muster has neither the etcd CA key nor an agent
+    /// on a control plane.
     NoAccess,
 }
 
@@ -55,10 +56,10 @@ impl<'a> Observer<'a> {
         Self { server, id, client: None }
     }
 
-    /// Reads the members afresh; none if etcd is external.
+    /// Fetches the current member list. Returns an empty list if etcd is external.
     ///
     /// # Errors
-    /// Unless the list comes from a quorum.
+    /// Returns an error if etcd is unreachable or has no quorum.
     pub(in crate::kubernetes) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, Trouble> {
         let is_external = |state: &State| state.clusters.get(self.id).is_some_and(|it| it.spec.has_external_etcd());
         if self.server.ledger.read(is_external) {
@@ -70,7 +71,7 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// Makes one observation.
+    /// Fetches etcd's members and their status.
     pub(super) async fn observe(&mut self) -> Observed {
         let found = self.server.ledger.read(|state| {
             let cluster = state.clusters.get(self.id).filter(|cluster| !cluster.spec.has_external_etcd())?;
@@ -93,8 +94,8 @@ impl<'a> Observer<'a> {
         Box::pin(self.complete(own, &seeds)).await
     }
 
-    /// Fills the gaps of the leader's own observation with an agent's. A member that the leader has
-    /// no route to may be healthy.
+    /// Fills gaps in the leader's own observation with an agent's report. A member that the leader
+    /// cannot reach may still be healthy.
     async fn complete(&self, own: Result<EtcdReport, Vec<(String, ConnectError)>>, seeds: &[Destination]) -> Observed {
         let is_missing = |member: &MemberReport| member.status.is_none() && !member.name.is_empty();
         let mut agents = seeds.iter().filter(|seed| seed.tunnel.is_some());
@@ -142,7 +143,7 @@ impl<'a> Observer<'a> {
         report.filter(|it| (1..=limits::ETCD_MEMBERS_MAX).contains(&it.members.len())).ok_or_else(invalid)
     }
 
-    /// Removes a member. Call it right after an observation with a quorum.
+    /// Removes an etcd member. Must be called right after an observation that had a quorum.
     pub(super) async fn remove(&self, member: &str) -> Result<(), EtcdError> {
         match &self.client {
             Some((client, _)) => client.remove(member).await,
@@ -150,7 +151,7 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// Returns the client, which is replaced before its certificate expires.
+    /// Returns the etcd client, recreating it before its certificate expires.
     fn client(&mut self) -> anyhow::Result<&mut Client> {
         let client = match self.client.take().filter(|(_, since)| since.elapsed() < RENEW_AFTER) {
             Some(client) => client,
@@ -174,7 +175,7 @@ impl<'a> Observer<'a> {
 }
 
 impl Observed {
-    /// Describes why there is no list from a quorum.
+    /// Describes why the observation has no member list confirmed by a quorum.
     pub(in crate::kubernetes) fn problem(&self) -> String {
         match self {
             Self::Report(_) => "it has no quorum".to_owned(),
@@ -189,8 +190,8 @@ impl Observed {
     }
 }
 
-/// Lists where etcd may be: on the joined control planes, at the last seen members, at the
-/// kubeconfig's server and at the endpoint.
+/// Lists candidate etcd addresses: the joined control planes, the last known members, the
+/// kubeconfig's server and the endpoint.
 fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
     // kubeadm puts localhost into every member's certificate.
     let on_node = |node| Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost");

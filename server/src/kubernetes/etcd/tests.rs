@@ -1,4 +1,4 @@
-//! The client against a real etcd.
+//! Tests the etcd client against a real etcd.
 
 pub(in crate::kubernetes) mod members;
 
@@ -42,7 +42,7 @@ fn dialer(authority: &str, identity: TlsIdentity) -> Dialer {
     Dialer { tls: TlsConnector::from(Arc::new(tls)), server: None }
 }
 
-/// The real client, with fixed seeds.
+/// The production etcd client with a fixed list of seeds.
 struct Client {
     inner: client::Client,
     seeds: Vec<Destination>,
@@ -54,7 +54,7 @@ impl Client {
         Self { inner, seeds: seeds.into_iter().map(Destination::at).collect() }
     }
 
-    /// Returns the members if a quorum lists them.
+    /// Returns the members, or an error if etcd has no quorum.
     async fn look(&mut self) -> Result<Vec<WatchedMember>, String> {
         match Box::pin(self.inner.observe(&self.seeds)).await {
             Ok(report) if report.has_quorum => Ok(report.members.into_iter().map(watched).collect()),
@@ -71,7 +71,7 @@ fn mk_pki() -> ClusterPki {
     ClusterPki::generate(KeyAlgorithm::EcdsaP256, now_ms()).unwrap()
 }
 
-/// `(name, voter, healthy)`, by name.
+/// Returns `(name, voter, healthy)` for each member, sorted by name.
 fn told(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
     let mut told: Vec<_> = members.iter().map(|one| (one.member.name.as_str(), one.is_voter(), one.healthy)).collect();
     told.sort_unstable();
@@ -80,7 +80,7 @@ fn told(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn members_are_seen_as_they_are_and_a_learner_that_never_started_is_taken_out() {
+async fn client_lists_members_and_removes_unstarted_learner() {
     let mut etcd = Etcd::start(mk_pki(), 3).await;
     let mut client = etcd.client(&[1, 2, 3]);
     let id = etcd.add(4, true).await;
@@ -106,7 +106,7 @@ async fn members_are_seen_as_they_are_and_a_learner_that_never_started_is_taken_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_majority_nothing_is_believed() {
+async fn client_skips_unresponsive_members_and_requires_quorum() {
     let mut etcd = Etcd::start(mk_pki(), 3).await;
     let silent = TcpListener::bind(format!("{}:0", etcd.address(9))).await.unwrap();
     let silent = Target { host: etcd.address(9), port: silent.local_addr().unwrap().port() };
@@ -116,14 +116,14 @@ async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_m
     assert_eq!(client.look().await.unwrap().len(), 3);
     assert!(began.elapsed() < Duration::from_secs(9), "{:?}", began.elapsed());
 
-    // The one that answered last is frozen with its connection up.
+    // Freeze the member that responded last while its connection is open.
     etcd.freeze(1, true);
     let began = Instant::now();
     let seen = loop {
         match client.look().await {
             Ok(seen) => break seen,
             Err(err) if began.elapsed() > Duration::from_secs(60) => panic!("{err}"),
-            // An election.
+            // A leader election is in progress.
             Err(_) => {}
         }
     };
@@ -137,7 +137,7 @@ async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_m
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn who_is_not_of_etcds_authority_is_told_nothing_and_tells_nothing() {
+async fn certificates_from_another_ca_are_rejected() {
     let etcd = Etcd::start(mk_pki(), 1).await;
     let other = mk_pki();
     let text = |pki: &ClusterPki, name| pki.files.get(name).map(PkiFile::expose).unwrap().to_owned();
@@ -152,7 +152,7 @@ async fn who_is_not_of_etcds_authority_is_told_nothing_and_tells_nothing() {
     let stranger = identity(&other, crt, key);
     let mut wrong_identity = Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), stranger);
     wrong_identity.look().await.unwrap_err();
-    // The authority of the cluster itself is another one.
+    // The cluster CA is different from the etcd CA.
     let of_cluster = identity(&etcd.pki, file::CA_CRT, file::CA_KEY);
     Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), of_cluster).look().await.unwrap_err();
 }
@@ -168,7 +168,7 @@ fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
 }
 
 #[test]
-fn a_member_is_healthy_only_under_its_own_id_and_with_a_leader_and_its_alarms_are_reported() {
+fn member_report_checks_id_leader_and_alarms() {
     let report = |id, status: StatusResponse| Member { id, ..Member::default() }.into_report(Some(&status));
     let healthy = watched(report(26, mk_status(26, 1, &[])));
     assert!(healthy.healthy && healthy.member.id == "1a" && healthy.version == "3.6.5", "{healthy:?}");
@@ -179,7 +179,7 @@ fn a_member_is_healthy_only_under_its_own_id_and_with_a_leader_and_its_alarms_ar
     assert_eq!(report(7, mk_status(7, 1, &errors)).status.unwrap().alarms, ["NOSPACE"]);
 }
 
-/// Answers a gRPC call as an etcd with too many members, which are all at `url`.
+/// Builds the gRPC response of an etcd with too many members, all located at `url`.
 fn crowded(path: &str, url: &str) -> http::Response<axum::body::Body> {
     let member = |id| Member { id, client_ur_ls: vec![url.to_owned()], ..Member::default() };
     let members = (1..).take(limits::ETCD_MEMBERS_MAX + 1).map(member).collect();
@@ -192,7 +192,7 @@ fn crowded(path: &str, url: &str) -> http::Response<axum::body::Body> {
 }
 
 #[tokio::test]
-async fn an_etcd_with_more_members_than_any_has_is_not_believed_and_none_of_them_is_dialled() {
+async fn oversized_member_list_is_rejected_without_dialling() {
     let (pki, members) = (mk_pki(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let target = Target { host: "127.0.0.1".into(), port: listener.local_addr().unwrap().port() };

@@ -28,22 +28,23 @@ use crate::kubernetes::{
 };
 
 const COMPONENT: &str = "kube-apiserver";
-/// The name under which a version is recorded if no API server can be asked by itself.
+/// The name under which the version is recorded if no individual API server can be queried.
 const ANY_SERVER: &str = "endpoint";
-/// The most API servers that are probed.
+/// The maximum number of API servers to probe.
 const SERVERS_MAX: usize = limits::CONDITION_NODES_MAX;
 
-/// What the probes keep between rounds.
+/// The state that the API server probes keep between rounds.
 #[derive(Default)]
 pub(super) struct ApiServers {
     access: Option<(Access, Instant)>,
     inputs: (Option<u64>, String, bool),
     clients: BTreeMap<Destination, Client>,
-    /// Selects the agent that probes the endpoint. It advances unless that agent has seen a failure.
+    /// The round-robin index of the agent that probes the endpoint. It does not advance after a
+    /// failure.
     turn: usize,
 }
 
-/// The answer of one API server.
+/// The result of probing one API server.
 struct Probe {
     node: String,
     readiness: Result<Readiness, Trouble>,
@@ -51,7 +52,7 @@ struct Probe {
 }
 
 impl ApiServers {
-    /// Probes the API servers of Muster's control planes, and those that only `pods` shows.
+    /// Probes the API servers on Muster's control planes, and any others found in `pods`.
     pub(super) async fn probe(&mut self, shared: &Shared, pods: &[StaticPod]) -> ClusterHealth {
         let found = shared.server.ledger.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
@@ -89,8 +90,8 @@ impl ApiServers {
         ClusterHealth { conditions, api_server_versions: versions }
     }
 
-    /// Returns the access, which is replaced before its certificate expires. Without credentials
-    /// the probes are anonymous, which Kubernetes allows by default.
+    /// Returns the cached [`Access`], recreating it before its certificate expires. Without
+    /// credentials, the probes are anonymous, which Kubernetes allows by default.
     fn access(
         &mut self,
         shared: &Shared,
@@ -108,7 +109,8 @@ impl ApiServers {
         Ok(access)
     }
 
-    /// Opens a new connection to the endpoint, as a kubelet would. The agents take turns.
+    /// Probes the endpoint over a new connection, as a kubelet would. Uses the agents in
+    /// round-robin order.
     async fn probe_endpoint(&mut self, access: &Access, cluster: &Cluster, mut routes: Vec<Destination>) -> Condition {
         let endpoint = &cluster.spec.kubernetes.endpoint;
         let agents = routes.len().saturating_sub(1);
@@ -176,7 +178,7 @@ fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
     state.joined_control_planes(&cluster.id).filter_map(through).chain([direct]).collect()
 }
 
-/// Probes one API server, and returns its client if that should be kept.
+/// Probes one API server. Also returns the client if it can be reused.
 async fn ask(
     access: &Access,
     kept: Option<Client>,
@@ -199,7 +201,7 @@ async fn ask_with(client: &Client, node: String) -> Probe {
     Probe { node, readiness, version: info.map(|info| word(text(&info["gitVersion"]))).unwrap_or_default() }
 }
 
-/// Combines the probes. The reason is that of the worst one.
+/// Combines the probe results into one condition, whose reason is that of the most severe failure.
 fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
     let (mut failed, mut unknown) = (Vec::new(), Vec::new());
     for Probe { node, readiness, .. } in probes {
@@ -215,7 +217,7 @@ fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
             (Ok(Readiness::NotReady(checks)), _) => {
                 fail("NotReady", format!("{COMPONENT} on {node} fails its readiness checks: {checks}"));
             }
-            // Muster has no route to it, and its kubelet probes the same path.
+            // Muster cannot reach this API server, but its kubelet probes the same path.
             (Err(_), Some(pod)) if pod.is_ready => {}
             (Err(_), Some(_)) => fail("NotReady", format!("the Pod of {COMPONENT} on {node} is not ready")),
             (Err(trouble), None) => {

@@ -1,5 +1,5 @@
-//! Probes through the link what the API shows of the cluster: the Leases of the controller manager
-//! and the scheduler, the Nodes, and DNS.
+//! Probes cluster components through the Kubernetes API: the controller manager and scheduler
+//! Leases, the Nodes, and DNS.
 
 use std::{
     collections::BTreeMap,
@@ -33,13 +33,15 @@ use crate::kubernetes::{
     trouble::Trouble,
 };
 
-/// The timeout of all requests of one probe.
+/// The total timeout for all requests of one probe.
 const TIMEOUT: Duration = Duration::from_secs(8);
-/// How long after its own duration an unchanged Lease counts as expired: the time of an election.
+/// The time allowed for a leader election. An unchanged Lease counts as expired after its own
+/// duration plus this time.
 const ELECTION: Duration = Duration::from_secs(5);
-/// From the API server's cache, because etcd would have to read all Pods of the namespace.
+/// The path that lists the control plane's mirror Pods. It uses the API server's cache, because
+/// etcd would have to read all Pods in the namespace.
 const STATIC_PODS: &str = "/api/v1/namespaces/kube-system/pods?labelSelector=tier%3Dcontrol-plane&resourceVersion=0";
-/// The flags that are kept of a static Pod.
+/// The command-line flags that are extracted from a static Pod.
 const FLAGS: [&str; 4] = ["secure-port", "quota-backend-bytes", "leader-elect", "leader-elect-resource-name"];
 const STATIC_PODS_MAX: usize = 64;
 const ELECTED: [(ClusterCondition, &str); 2] =
@@ -49,12 +51,12 @@ const ELECTED: [(ClusterCondition, &str); 2] =
 #[derive(Clone)]
 pub(super) struct StaticPod {
     pub(super) node: String,
-    /// Such as `kube-apiserver`.
+    /// The component name, such as `kube-apiserver`.
     pub(super) component: String,
     pub(super) address: Option<IpAddr>,
     pub(super) is_ready: bool,
     pub(super) is_crash_looping: bool,
-    /// Whether the latest probe has read it. Otherwise its status is no evidence.
+    /// Whether the latest probe read this Pod. If not, its status is stale and must be ignored.
     pub(super) is_current: bool,
     flags: BTreeMap<&'static str, String>,
 }
@@ -85,22 +87,22 @@ impl StaticPod {
     }
 }
 
-/// What the probes keep between rounds.
+/// The state that the component probes keep between rounds.
 #[derive(Default)]
 pub(super) struct Components {
-    /// As they were last seen.
+    /// The most recently observed mirror Pods.
     pub(super) static_pods: Vec<StaticPod>,
     renewals: BTreeMap<ClusterCondition, Renewal>,
     /// The last DNS condition that was not `Unknown`.
     dns: Option<Condition>,
 }
 
-/// The last seen `renewTime` of a Lease. It is timed by this server's monotonic clock, so the
-/// cluster's clock does not matter.
+/// The last observed `renewTime` of a Lease. Its age is measured with this server's monotonic
+/// clock, so clock skew does not matter.
 struct Renewal {
     time: String,
     first_seen: Instant,
-    /// Whether it is known to have been recent when it was first seen.
+    /// Whether the renewal was known to be recent when it was first observed.
     was_fresh: bool,
 }
 
@@ -122,7 +124,7 @@ impl Components {
         if errors().chain(dns.as_ref().err()).any(Trouble::is_forbidden) {
             shared.lacks_rights.store(true, Ordering::Relaxed);
         }
-        // Watches and cached lists go on working while etcd is down, and then show the past.
+        // Watches and cached lists keep working while etcd is down, but return stale data.
         let outage = errors().find(|trouble| !trouble.is_forbidden());
         self.static_pods.iter_mut().for_each(|pod| pod.is_current &= outage.is_none());
         let (cache, now_ms) = (shared.nodes.lock(), shared.server.ledger.clock_ms());
@@ -232,7 +234,7 @@ fn unreadable(trouble: &Trouble) -> Condition {
     Condition::new(Unknown, reason, trouble.to_link().1)
 }
 
-/// Judges all Nodes, except those of machines that are still joining.
+/// Computes the `NodesReady` condition from all Nodes, except those that are still joining.
 fn of_nodes(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
     let (mut missing, mut joining) = (Vec::new(), std::collections::BTreeSet::new());
     for (node, name) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?.name.as_str()))) {

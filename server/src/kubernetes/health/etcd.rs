@@ -1,4 +1,4 @@
-//! Derives the conditions of etcd from one observation. Pure.
+//! Derives the etcd conditions from one observation. Performs no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +19,13 @@ use muster_state::{
 use super::{Conditions, caused_by};
 use crate::kubernetes::{etcd::Observed, nodes::Nodes, route::Evidence};
 
-/// etcd's quota without `--quota-backend-bytes`.
+/// etcd's default quota, used when `--quota-backend-bytes` is not set.
 const DEFAULT_QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
-/// The share of the quota from which a database is too large, in percent.
+/// The percentage of the quota at which a database is reported as nearly full.
 const NEAR_QUOTA_PERCENT: u64 = 80;
 
-/// Returns the four conditions. `quotas` has the flags of the members' Pods by node name, and `nodes`
-/// the cluster's Nodes if they are known.
+/// Returns the four etcd conditions. `quotas` contains each member's `--quota-backend-bytes` by
+/// node name, and `nodes` contains the cluster's Nodes if they are known.
 pub(super) fn conditions(
     state: &State,
     cluster: &Cluster,
@@ -90,11 +90,13 @@ fn label(member: &MemberReport) -> String {
     word(if member.name.is_empty() { &member.id } else { &member.name })
 }
 
-/// Checks whether a member has a Node, or may have one: Nodes that are not known prove nothing.
+/// Checks whether an etcd member has, or may have, a Node. Returns `true` if the cluster's Nodes
+/// are unknown.
 fn has_node(state: &State, cluster: &Cluster, member: &MemberReport, nodes: Option<&Nodes>) -> bool {
     let Some(nodes) = nodes else { return true };
     let is_joining = state.control_planes(&cluster.id).any(|node| !node.has_joined() && node.label() == member.name);
-    // A member may have another name than its Node, which is then one of the spare control planes.
+    // A member's name may differ from its Node's name, so any control plane Node without a member
+    // could be its Node.
     let members = || cluster.etcd.iter().flat_map(|view| &view.members);
     let has_spare = nodes.iter().any(|(name, it)| it.is_control_plane && members().all(|it| it.member.name != *name));
     is_joining || nodes.contains_key(&member.name) || has_spare

@@ -25,7 +25,7 @@ pub(super) fn summary(condition: &Condition) -> String {
 }
 
 #[test]
-fn an_unhealthy_condition_is_recorded_once_it_has_lasted_and_a_healthy_one_at_once() {
+fn unhealthy_condition_is_debounced_and_healthy_is_immediate() {
     let (mut recorder, start) = (Recorder::default(), Instant::now());
     let good = Condition::new(True, "Ready", "");
     let mut admits = |new: &Condition, recorded: &Condition, seconds| {

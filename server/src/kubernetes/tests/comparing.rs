@@ -1,5 +1,5 @@
-//! What the cluster has of tokens, without a look at any Secret: what is missing is said or made
-//! anew, leftovers go.
+//! Tests token drift detection, which reads no Secrets: missing tokens are reported or replaced,
+//! and leftover Secrets are deleted.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::operations::mint_token;
 
-/// A new connection begins with a comparison.
+/// Forces a reconnect, which triggers a token comparison.
 async fn reconnect(double: &Double, world: &World) {
     double.fault(Fault::Status(500));
     world.until_condition(LinkCondition::Failing).await;
@@ -34,7 +34,7 @@ fn name(id: &TokenId) -> String {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_token_that_somebody_has_deleted_is_missing_or_if_its_node_waits_made_up_for() {
+async fn externally_deleted_token_is_reported_or_replaced() {
     let (double, world) = start().await;
     let (waits, first) = world.worker("machine-w1", "w1").await;
     let (joins, second) = world.worker("machine-w2", "w2").await;
@@ -61,7 +61,7 @@ async fn a_token_that_somebody_has_deleted_is_missing_or_if_its_node_waits_made_
         until("the word", async || if differs(id) == Some(TokenDifference::Missing) { Ok(()) } else { Err(()) }).await;
     }
     assert_eq!(told(&world, "gone from the cluster"), 3);
-    // The conductor, which does not run here, gives it another.
+    // Issue the replacement token by hand, because the controller that would do so is not running.
     let token = world.line(Purpose::Node(waits)).await;
     world.until_token(&token, BootstrapTokenState::Present).await;
     assert!(!double.calls().iter().any(|call| call.starts_with("GET") && call.contains("secrets")));
@@ -70,7 +70,7 @@ async fn a_token_that_somebody_has_deleted_is_missing_or_if_its_node_waits_made_
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_secret_of_a_token_that_has_ended_is_swept_and_others_are_left_alone() {
+async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
     let (double, world) = start().await;
     let line = world.line(Purpose::JoinCommand(Role::Worker)).await;
     world.until_token(&line, BootstrapTokenState::Present).await;
@@ -78,7 +78,7 @@ async fn a_secret_of_a_token_that_has_ended_is_swept_and_others_are_left_alone()
     let revoke = muster_state::command::RevokeToken { id: line.clone() };
     world.server.ledger.propose(revoke).await.unwrap();
     world.until_token(&line, BootstrapTokenState::Deleted).await;
-    // As a leader that is none any more might still do.
+    // Simulate a late write by a former leader.
     double.put(SECRETS, left);
     let foreign = json!({ "metadata": { "name": "bootstrap-token-zzzzzz" }, "type": "bootstrap.kubernetes.io/token", "data": {} });
     double.put(SECRETS, foreign);
@@ -94,12 +94,12 @@ async fn a_secret_of_a_token_that_has_ended_is_swept_and_others_are_left_alone()
 }
 
 #[tokio::test]
-async fn a_secret_that_was_made_but_not_recorded_is_made_again_and_ends_with_its_token() {
+async fn unrecorded_secret_is_replaced_and_deleted_after_join() {
     let (double, world) = start().await;
     double.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
     let (node, id) = world.worker("machine-w1", "w1").await;
-    // The leader before has made it, and died before it could say so.
+    // The previous leader created the Secret and crashed before recording it.
     let group = "c3lzdGVtOmJvb3RzdHJhcHBlcnM6bXVzdGVyOnByb2Q6d29ya2Vy";
     let made = json!({
         "metadata": { "name": name(&id) }, "type": "bootstrap.kubernetes.io/token", "data": { "auth-extra-groups": group },
@@ -117,7 +117,7 @@ async fn a_secret_that_was_made_but_not_recorded_is_made_again_and_ends_with_its
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_token_that_its_waiting_node_still_needs_is_renewed_before_it_runs_out() {
+async fn token_of_waiting_node_is_renewed_before_expiry() {
     let (double, world) = start().await;
     let node = world.machine("machine-w1", "w1").await;
     world.attaches(&node).await;

@@ -1,4 +1,4 @@
-//! The probes against the double.
+//! Tests the health probes against the fake API server.
 
 use muster_cluster::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
 use muster_state::{Reason, command::RecordLink, fixture::CLUSTER, record::LinkCondition};
@@ -11,7 +11,7 @@ use super::{
     world::{World, mk_pki, node, until},
 };
 
-/// Wakes the probes `rounds` times. Each round adds one log entry of its own.
+/// Triggers `rounds` probes. Each trigger adds one Raft log entry.
 async fn probe(double: &Double, world: &World, rounds: u64) {
     let probes = || double.calls().iter().filter(|call| call.ends_with("/endpointslices")).count();
     for _ in 0..rounds {
@@ -24,7 +24,7 @@ async fn probe(double: &Double, world: &World, rounds: u64) {
 }
 
 #[tokio::test]
-async fn a_healthy_cluster_has_only_healthy_conditions_and_causes_no_log_entries() {
+async fn healthy_cluster_produces_no_log_entries() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     double.put(NODES, node("cp1", "True"));
@@ -47,7 +47,7 @@ async fn a_healthy_cluster_has_only_healthy_conditions_and_causes_no_log_entries
 }
 
 #[tokio::test]
-async fn an_api_server_without_etcd_is_not_ready_and_the_link_does_not_flap() {
+async fn etcd_outage_marks_api_server_unready_without_link_flapping() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let (world, _) = start_behind_agent(&pki, &double).await;
@@ -68,7 +68,7 @@ async fn an_api_server_without_etcd_is_not_ready_and_the_link_does_not_flap() {
 }
 
 #[tokio::test]
-async fn conditions_expire_when_a_leader_starts_after_a_time_without_one() {
+async fn conditions_become_stale_after_leaderless_period() {
     let (double, mut world) = start().await;
     world.until_reason(SchedulerReady, "LeaseRenewed").await;
     double.fault(Fault::Silent);

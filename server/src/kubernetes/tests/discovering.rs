@@ -1,5 +1,5 @@
-//! Join lines that discover by HTTPS, and the files they fetch, over real TLS as kubeadm does it:
-//! by a trust store and nothing else.
+//! Tests join commands that use HTTPS discovery, and the discovery files that they fetch. Like
+//! kubeadm, the tests use real TLS and rely only on a trust store.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -45,7 +45,7 @@ use crate::{
 
 const FILE: &str = "/discovery/v1/clusters/prod";
 
-/// A server that serves discovery files, and what a machine needs to fetch them.
+/// A running discovery file server, with the address and CA needed to connect to it.
 struct Served {
     address: SocketAddr,
     roots: RootCertStore,
@@ -72,7 +72,8 @@ impl Served {
         Self { address, roots, shutdown }
     }
 
-    /// Status, header and body, read until the server closes; none if there is no TLS.
+    /// Sends a raw HTTP request and returns the response's status, headers and body. Returns `None`
+    /// if the TLS connection fails.
     async fn ask(&self, protocols: &[&[u8]], request: &str) -> Option<(u16, String, String)> {
         let provider = muster_trust::provider();
         let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
@@ -83,14 +84,14 @@ impl Served {
         let mut stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await.ok()?;
         stream.write_all(request.as_bytes()).await.ok()?;
         let mut answer = String::new();
-        // It closes without a word of TLS where the answer is an early one.
+        // After an early response, the server closes the connection without a TLS close_notify.
         let _ = within("an answer", stream.read_to_string(&mut answer)).await;
         let (head, body) = answer.split_once("\r\n\r\n")?;
         Some((head.split(' ').nth(1)?.parse().ok()?, head.to_lowercase(), body.to_owned()))
     }
 
-    /// GET as kubeadm does it, which closes nothing by itself; with a token as the user part of the
-    /// URL.
+    /// Sends a GET like kubeadm does: without closing the connection, and with `token` as Basic
+    /// credentials.
     async fn get(&self, path: &str, token: Option<&str>) -> (u16, String, String) {
         let shown =
             token.map(|token| format!("authorization: Basic {}\r\n", STANDARD.encode(token.replacen('.', ":", 1))));
@@ -125,7 +126,7 @@ async fn close(world: &World) {
 }
 
 #[tokio::test]
-async fn a_line_by_https_works_where_cluster_info_is_closed_and_nothing_is_signed() {
+async fn https_discovery_works_without_public_cluster_info() {
     let (double, world) = start().await;
     double.signer(Signer::Off);
     close(&world).await;
@@ -150,7 +151,7 @@ async fn a_line_by_https_works_where_cluster_info_is_closed_and_nothing_is_signe
 }
 
 #[tokio::test]
-async fn a_line_of_a_server_with_the_fleets_own_certificate_brings_the_root() {
+async fn join_command_embeds_fleet_root_ca_when_needed() {
     let (_double, world) = start().await;
     let line = print(&at_a_place(&world, true), Discovery::Https, None).await.unwrap();
     let root = STANDARD.encode(certificates_to_pem(std::slice::from_ref(world.server.anchors.get().root())));
@@ -161,7 +162,7 @@ async fn a_line_of_a_server_with_the_fleets_own_certificate_brings_the_root() {
 }
 
 #[tokio::test]
-async fn a_file_comes_with_the_token_that_was_shown_or_without_any() {
+async fn discovery_file_contains_only_presented_token() {
     let (_double, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let line = print(&at_a_place(&world, false), Discovery::HttpsEmbedded, Some("w9")).await.unwrap();
@@ -195,7 +196,7 @@ async fn a_file_comes_with_the_token_that_was_shown_or_without_any() {
 }
 
 #[tokio::test]
-async fn a_wrong_cluster_and_any_wrong_token_get_the_same_answer() {
+async fn unknown_cluster_and_invalid_token_get_same_response() {
     let (_double, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let server = at_a_place(&world, false);
@@ -229,7 +230,7 @@ async fn a_wrong_cluster_and_any_wrong_token_get_the_same_answer() {
 }
 
 #[tokio::test]
-async fn nothing_but_fetching_over_tls_and_http_1_is_answered() {
+async fn discovery_serves_only_get_and_head_over_https_http1() {
     let (_double, world) = start().await;
     let served = Served::start(&world, world.server.clone()).await;
     let request = |method: &str| format!("{method} {FILE} HTTP/1.1\r\nhost: x\r\n\r\n");
@@ -250,7 +251,7 @@ async fn nothing_but_fetching_over_tls_and_http_1_is_answered() {
 }
 
 #[tokio::test]
-async fn a_server_without_keys_gives_what_is_public_and_says_so_of_the_rest() {
+async fn server_without_keys_serves_only_public_discovery_file() {
     let (_double, world) = start().await;
     let line = print(&at_a_place(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());

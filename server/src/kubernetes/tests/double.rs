@@ -1,6 +1,6 @@
-//! What Muster uses of an API server, as the real one does it: TLS with client certificates,
-//! groups, resource versions, lists, watches with bookmarks and an end to what is remembered,
-//! conflicts, approval, and admission of Secrets.
+//! A fake API server with the features that Muster uses: TLS with client certificates, groups,
+//! resourceVersions, lists, watches with bookmarks and compaction, conflicts, CSR approval, and
+//! admission control for Secrets.
 
 use std::{
     collections::BTreeMap,
@@ -38,22 +38,22 @@ use super::{outside, resources};
 
 const BOOKMARK_EVERY: Duration = Duration::from_millis(100);
 
-/// What the server does wrong.
+/// A fault that the fake API server injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// Nothing.
+    /// No fault.
     None,
-    /// Every call is answered with this.
+    /// Every request fails with this HTTP status.
     Status(u16),
-    /// No call is answered.
+    /// Every request hangs without a response.
     Silent,
-    /// Every watch ends at once, in good order.
+    /// Every watch ends immediately, without an error.
     WatchesEnd,
-    /// Every watch is told that it is too old.
+    /// Every watch fails with 410 Gone.
     WatchesExpire,
-    /// The next approval finds the object changed.
+    /// The next CSR approval fails with a conflict.
     ConflictOnce,
-    /// A Node is patched, but the answer is an error.
+    /// A Node patch is applied, but the response is an error.
     PatchAnswerLost,
     /// etcd has no quorum: only watches work, from the cache.
     EtcdDown,
@@ -62,20 +62,20 @@ pub(super) enum Fault {
 #[derive(Default)]
 struct Objects {
     version: u64,
-    /// By path of the collection, then by name.
+    /// The stored objects, by collection path and then by name.
     all: BTreeMap<String, BTreeMap<String, Value>>,
-    /// Version, collection, type of event, object.
+    /// The watch history, as `(resourceVersion, collection, event type, object)`.
     log: Vec<(u64, String, &'static str, Value)>,
-    /// Versions up to this one are forgotten.
+    /// The resourceVersion up to which the watch history has been compacted.
     forgotten: u64,
     calls: Vec<String>,
     node_lists: usize,
     signer: Signer,
-    /// How often everybody's right has been asked for since it was taken away.
+    /// The number of anonymous `cluster-info` requests since the public binding was deleted.
     asked_after: u32,
 }
 
-/// A server on a port of this host.
+/// A fake API server on a local port.
 #[derive(Clone)]
 pub(super) struct Double {
     objects: Arc<Mutex<Objects>>,
@@ -92,7 +92,8 @@ pub(super) const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces
 pub(super) const PUBLIC_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings";
 
 impl Double {
-    /// Serves with a certificate of `pki` and lets in who shows one of it.
+    /// Starts a server that uses a certificate from `pki` and accepts client certificates from the
+    /// same CA.
     pub(super) async fn start(pki: &ClusterPki) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -126,19 +127,19 @@ impl Double {
         self.objects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// From now on. Watches that are under way end.
+    /// Sets the injected fault, which ends any open watches.
     pub(super) fn fault(&self, fault: Fault) {
         self.fault.send_replace(fault);
         self.changed.send_modify(|_| {});
     }
 
-    /// From now on.
+    /// Sets the behaviour of the bootstrap signer.
     pub(super) fn signer(&self, signer: Signer) {
         self.objects().signer = signer;
     }
 
-    /// Calls so far, as `METHOD path`; those that try only are `DRY METHOD path`, those without a
-    /// certificate `METHOD path by anybody`.
+    /// Returns the requests so far as `METHOD path`. Dry runs appear as `DRY METHOD path`, and
+    /// requests without a client certificate as `METHOD path by anybody`.
     pub(super) fn calls(&self) -> Vec<String> {
         self.objects().calls.clone()
     }
@@ -148,7 +149,7 @@ impl Double {
         self.objects().node_lists
     }
 
-    /// Puts an object there, new or changed, as somebody else would.
+    /// Creates or updates an object, as another client would.
     pub(super) fn put(&self, collection: &str, mut object: Value) {
         let mut objects = self.objects();
         let name = object["metadata"]["name"].as_str().unwrap().to_owned();
@@ -165,7 +166,7 @@ impl Double {
         self.changed.send_replace(version);
     }
 
-    /// Takes it away.
+    /// Deletes an object and returns it.
     pub(super) fn remove(&self, collection: &str, name: &str) -> Option<Value> {
         let mut objects = self.objects();
         let mut object = objects.all.get_mut(collection)?.remove(name)?;
@@ -178,12 +179,12 @@ impl Double {
         Some(object)
     }
 
-    /// Takes it away, and no watch tells of it.
+    /// Deletes an object without emitting a watch event.
     pub(super) fn lose(&self, collection: &str, name: &str) {
         self.objects().all.get_mut(collection).unwrap().remove(name).unwrap();
     }
 
-    /// Puts it there, and no watch tells of it.
+    /// Creates or updates an object without emitting a watch event.
     pub(super) fn slip(&self, collection: &str, object: Value) {
         self.put(collection, object);
         self.objects().log.pop();
@@ -197,7 +198,7 @@ impl Double {
         self.objects().all.get(collection).map(|all| all.keys().cloned().collect()).unwrap_or_default()
     }
 
-    /// Forgets all history: a watch from before is too old.
+    /// Compacts the watch history, so that watches from earlier resourceVersions expire.
     pub(super) fn forget(&self) {
         let mut objects = self.objects();
         objects.forgotten = objects.version;
@@ -249,7 +250,7 @@ pub(super) fn status(code: u16, message: &str) -> Response {
     (StatusCode::from_u16(code).unwrap(), body.to_string()).into_response()
 }
 
-/// Returns the response of a server with this fault; `None` if it serves the request.
+/// Returns the response for an injected fault, or `None` if the request is served normally.
 async fn fail(fault: Fault, uri: &Uri) -> Option<Response> {
     match fault {
         Fault::Silent => std::future::pending().await,
@@ -282,7 +283,7 @@ async fn answer(
         return failure;
     }
     if groups.is_none() && (&method, path.as_str()) == (&Method::GET, CLUSTER_INFO) {
-        // An API server hears of a binding's end by a watch.
+        // A real API server notices a deleted binding with some delay.
         let is_bound = double.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_some();
         let is_public = is_bound || {
             let mut objects = double.objects();
@@ -383,12 +384,11 @@ async fn tell(
     lines: &mpsc::Sender<Result<String, Infallible>>,
 ) {
     let mut changed = double.changed.subscribe();
-    // An approval that is to fail changes nothing for a watch.
+    // `ConflictOnce` clears itself, which must not end the watch.
     while *double.fault.borrow() == fault || fault == Fault::ConflictOnce {
         let (news, now) = {
             let objects = double.objects();
-            // What is forgotten before it was told ends the watch; the next one hears that it is
-            // too old.
+            // End the watch if undelivered events were compacted. The next watch gets 410 Gone.
             if since < objects.forgotten {
                 return;
             }
@@ -420,7 +420,7 @@ fn approve(double: &Double, body: &[u8], fault: Fault) -> Response {
     if double.get(REQUESTS, &name).unwrap()["metadata"]["resourceVersion"] != sent["metadata"]["resourceVersion"] {
         return status(409, "the object has been modified");
     }
-    // Of the rest of what was sent the real one takes nothing either.
+    // Like the real API server, ignore everything except the conditions.
     object["status"]["conditions"] = sent["status"]["conditions"].clone();
     double.put(REQUESTS, object);
     shown(&double.get(REQUESTS, &name).unwrap())

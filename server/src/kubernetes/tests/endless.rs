@@ -1,5 +1,4 @@
-//! What an API server can do to this server by what it answers: fill neither its memory nor its
-//! log.
+//! Tests that a malicious API server cannot exhaust Muster's memory or flood its log.
 
 use std::{
     pin::pin,
@@ -38,16 +37,16 @@ use crate::{
 };
 
 const CANARY: &str = "canary ";
-/// What lies between the two ends: buffers of sockets.
+/// The allowance for bytes held in socket buffers.
 const ON_THE_WAY: usize = 16 * 1024 * 1024;
 
-/// Answers every call with the same head, and the same piece again and again.
+/// A server that responds to every request with the same headers and a repeated body chunk.
 #[derive(Clone)]
 struct Babbler {
     status: u16,
     piece: Arc<[u8]>,
     times: usize,
-    /// The most that one connection took.
+    /// The largest number of bytes written to one connection.
     longest: Arc<AtomicUsize>,
     open: Arc<AtomicUsize>,
 }
@@ -58,7 +57,7 @@ impl Babbler {
         Self { status, piece: piece.into_bytes().into(), times, longest, open }
     }
 
-    /// Where it listens, with a certificate of that PKI.
+    /// Starts the server with a certificate from `pki`, and returns its port.
     async fn start(&self, pki: &ClusterPki) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -91,7 +90,7 @@ impl Babbler {
         stream.shutdown().await
     }
 
-    /// The most that was taken from it in answer to one call, once all calls have ended.
+    /// Waits for all connections to close, and returns the largest number of bytes written to one.
     async fn taken(&self) -> usize {
         let open = || self.open.load(Ordering::Relaxed);
         until("the end of all calls", async || if open() == 0 { Ok(()) } else { Err(open()) }).await;
@@ -106,7 +105,7 @@ pub(super) fn client(pki: &ClusterPki, port: u16) -> Client {
 }
 
 #[tokio::test]
-async fn a_cluster_that_answers_without_end_or_sense_is_cut_off_and_writes_nothing_into_the_log() {
+async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
     let babble = |status, times| Babbler::new(status, CANARY.repeat(10_000), times);
     for (format, babbler, why) in [
         (LogFormat::Text, babble(200, 1), "cannot be parsed"),
@@ -134,7 +133,7 @@ async fn a_cluster_that_answers_without_end_or_sense_is_cut_off_and_writes_nothi
 }
 
 #[tokio::test]
-async fn a_watch_may_last_but_no_object_in_it() {
+async fn watch_limits_object_size_but_not_stream_length() {
     let pki = mk_pki();
     let node =
         json!({ "metadata": { "name": "w1", "resourceVersion": "7", "annotations": { "a": "b".repeat(500_000) } } });
@@ -157,7 +156,7 @@ async fn a_watch_may_last_but_no_object_in_it() {
 }
 
 #[tokio::test]
-async fn a_list_whose_pages_do_not_end_is_given_up() {
+async fn endless_paginated_list_is_aborted() {
     let pki = mk_pki();
     let items = vec![json!({ "metadata": { "name": "w1" } }); 5_000];
     let page = json!({ "metadata": { "resourceVersion": "7", "continue": "more" }, "items": items });

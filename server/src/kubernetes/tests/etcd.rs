@@ -1,4 +1,4 @@
-//! From what a real etcd lists to what is decided about it, and done.
+//! Tests etcd observation and member removal end to end against a real etcd.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{
@@ -13,7 +13,7 @@ use super::{
 };
 use crate::kubernetes::etcd::tests::members::Etcd;
 
-/// A cluster with that many members of etcd, and a server that leads and has a link to it.
+/// Starts an etcd with `members` members, and a Muster leader with a link to its cluster.
 async fn start(members: u8) -> (Etcd, World) {
     let etcd = Etcd::start(mk_pki(), members).await;
     let double = Double::start(&etcd.pki).await;
@@ -46,7 +46,7 @@ impl World {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn what_a_failed_join_left_is_taken_out_and_the_permit_moves_on() {
+async fn learner_of_failed_join_is_removed_and_permit_released() {
     let (etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.iter().filter(|one| one.healthy).count() == 3).await;
     let holder = world.comes_to_etcd("machine-cp4", "cp4", &etcd.address(4)).await;
@@ -66,7 +66,7 @@ async fn what_a_failed_join_left_is_taken_out_and_the_permit_moves_on() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn a_new_machine_in_the_place_of_an_old_voter_waits_until_an_operator_has_it_taken_out() {
+async fn replacement_machine_waits_for_old_member_removal() {
     let (mut etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.len() == 3).await;
     etcd.kill(3);
@@ -91,7 +91,7 @@ async fn a_new_machine_in_the_place_of_an_old_voter_waits_until_an_operator_has_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: needs etcd"]
-async fn an_etcd_that_is_gone_is_told_and_what_was_known_of_it_stays() {
+async fn etcd_outage_is_recorded_and_member_list_is_kept() {
     let (mut etcd, world) = start(1).await;
     world.until_etcd("one voter", |seen| seen.is_current()).await;
     etcd.kill(1);

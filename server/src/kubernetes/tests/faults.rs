@@ -1,5 +1,4 @@
-//! What a link does when the API server fails: it says so in a word, keeps calm, and goes on where
-//! it was.
+//! Tests that the link reports API server failures, backs off, and resumes afterwards.
 
 use std::time::Duration;
 
@@ -22,7 +21,7 @@ use crate::{
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn each_failure_has_its_word_and_what_happened_meanwhile_is_made_up_for() {
+async fn link_reports_each_failure_and_catches_up_afterwards() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
@@ -46,7 +45,7 @@ async fn each_failure_has_its_word_and_what_happened_meanwhile_is_made_up_for() 
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn an_api_server_that_fails_or_forgets_or_hangs_up_is_not_asked_without_end() {
+async fn link_backs_off_on_errors_and_broken_watches() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
@@ -54,7 +53,7 @@ async fn an_api_server_that_fails_or_forgets_or_hangs_up_is_not_asked_without_en
     for fault in [Fault::Status(500), Fault::WatchesEnd, Fault::WatchesExpire] {
         double.fault(fault);
         let before = double.calls().len();
-        // What is measured is a rate: three seconds of it.
+        // Measure the request rate over 3 seconds.
         tokio::time::sleep(Duration::from_secs(3)).await;
         let calls = double.calls().len() - before;
         assert!(calls < 40, "{fault:?}: {calls} calls in three seconds");
@@ -66,7 +65,7 @@ async fn an_api_server_that_fails_or_forgets_or_hangs_up_is_not_asked_without_en
 }
 
 #[tokio::test]
-async fn a_token_waits_for_an_api_server_that_is_not_there_and_is_made_when_it_is() {
+async fn token_is_created_after_api_server_recovers() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
@@ -80,7 +79,7 @@ async fn a_token_waits_for_an_api_server_that_is_not_there_and_is_made_when_it_i
 }
 
 #[tokio::test]
-async fn who_cannot_show_the_clusters_authority_is_told_nothing() {
+async fn untrusted_api_server_receives_no_requests() {
     let (pki, other) = (mk_pki(), mk_pki());
     let double = Double::start(&other).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
@@ -90,14 +89,14 @@ async fn who_cannot_show_the_clusters_authority_is_told_nothing() {
 }
 
 #[tokio::test]
-async fn an_api_server_that_is_down_is_unreachable() {
+async fn stopped_api_server_is_reported_unreachable() {
     let world = World::start(&mk_pki(), "127.0.0.1:1").await;
     world.until_condition(LinkCondition::Unreachable).await;
     world.stop().await;
 }
 
 #[tokio::test]
-async fn the_first_address_that_answers_as_the_cluster_is_taken() {
+async fn first_trusted_reachable_address_is_used() {
     let (pki, other) = (mk_pki(), mk_pki());
     let (double, stranger) = (Double::start(&pki).await, Double::start(&other).await);
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
@@ -114,7 +113,7 @@ async fn the_first_address_that_answers_as_the_cluster_is_taken() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_silent_api_server_is_noticed() {
+async fn hanging_api_server_is_reported_unreachable() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let world = World::start(&pki, &format!("127.0.0.1:{}", double.port)).await;
@@ -132,12 +131,13 @@ mod field {
     use super::*;
 
     #[tokio::test]
-    async fn as_kubectl_uses_the_next_address_of_the_endpoint_so_does_musters_link() {
+    async fn link_falls_back_to_next_endpoint_address() {
         let pki = mk_pki();
         let (double, dead) = (Double::start(&pki).await, BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap());
         let endpoint = format!("k8s.site.example:{}", double.port);
         name(&endpoint, &[dead.address, ([127, 0, 0, 1], double.port).into()]);
-        // Its control plane is not where the double is, so only the endpoint leads there.
+        // The control plane has a different address, so the fake API server is reachable only
+        // through the endpoint.
         let world = World::start_at(&pki, &endpoint, "127.0.0.9").await;
         world.until_condition(LinkCondition::Connected).await;
         world.stop().await;

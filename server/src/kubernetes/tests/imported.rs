@@ -1,4 +1,4 @@
-//! A cluster that exists is brought in by a kubeconfig, and its link does what it does elsewhere.
+//! Tests the link to an existing cluster that was imported with a kubeconfig.
 
 use muster_kubeadm::{
     existing::Seen,
@@ -31,7 +31,7 @@ fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: Login) -> Kubeconfig {
     Kubeconfig { server: format!("127.0.0.1:{port}"), authority: text(pki, file::CA_CRT), login }
 }
 
-/// A client certificate of that group.
+/// Returns a client certificate login for a member of `group`.
 fn certified(pki: &ClusterPki, group: &str) -> Login {
     let terms = ClientTerms { user: "ann", group };
     let key = text(pki, file::CA_KEY);
@@ -50,7 +50,7 @@ fn patches(double: &Double) -> usize {
 }
 
 #[tokio::test]
-async fn what_joining_nodes_need_is_installed_once_and_a_worker_joins() {
+async fn import_installs_rbac_once_and_worker_joins() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, double.port, certified(&pki, ADMINS));
@@ -65,7 +65,7 @@ async fn what_joining_nodes_need_is_installed_once_and_a_worker_joins() {
     double.put(NODES, node("w1", "True"));
     world.has_joined(&id).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
-    // A link that comes back writes nothing where all is as it must be.
+    // After a reconnect, the link does not rewrite bindings that are already correct.
     assert_eq!(patches(&double), 10);
     double.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;
@@ -76,7 +76,7 @@ async fn what_joining_nodes_need_is_installed_once_and_a_worker_joins() {
 }
 
 #[tokio::test]
-async fn a_cluster_of_workers_only_gets_no_rights_for_control_planes() {
+async fn workers_only_cluster_gets_no_control_plane_rbac() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, double.port, token(TOKEN));
@@ -87,7 +87,7 @@ async fn a_cluster_of_workers_only_gets_no_rights_for_control_planes() {
 }
 
 #[tokio::test]
-async fn who_may_not_give_rights_away_is_told_what_an_administrator_has_to_apply() {
+async fn forbidden_rbac_install_suggests_manual_apply() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let kubeconfig = mk_kubeconfig(&pki, double.port, certified(&pki, OPERATORS));
@@ -104,7 +104,7 @@ async fn who_may_not_give_rights_away_is_told_what_an_administrator_has_to_apply
 }
 
 #[tokio::test]
-async fn a_binding_of_that_name_to_another_role_is_left_alone_and_said() {
+async fn conflicting_binding_is_reported_and_not_modified() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let mut other = rbac::rights("prod", false, CsrApproval::Muster).unwrap().remove(0);
@@ -118,7 +118,7 @@ async fn a_binding_of_that_name_to_another_role_is_left_alone_and_said() {
 }
 
 #[tokio::test]
-async fn credentials_that_have_run_out_are_replaced_and_the_link_comes_back() {
+async fn link_recovers_after_expired_credentials_are_replaced() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let world = World::imported(&pki, &mk_kubeconfig(&pki, double.port, token("expired")), "").await;
@@ -133,7 +133,7 @@ async fn credentials_that_have_run_out_are_replaced_and_the_link_comes_back() {
         muster_state::Request { caller: "ann".into(), id: "r2".into(), digest: muster_state::Digest([2; 32]) };
     let other = mk_kubeconfig(&pki, double.port, token(TOKEN));
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &other).await.unwrap();
-    // The link that is up lets go of the old ones too: it watches with the new ones.
+    // A connected link also switches to the new credentials and starts a new watch.
     until("another watch", async || {
         let calls = double.calls()[calls..].to_vec();
         let lists = format!("GET {NODES} ");
@@ -145,7 +145,7 @@ async fn credentials_that_have_run_out_are_replaced_and_the_link_comes_back() {
 }
 
 #[tokio::test]
-async fn a_cluster_is_asked_what_it_is_and_only_by_who_knows_it() {
+async fn survey_reads_config_and_reports_access_errors() {
     let (pki, other) = (mk_pki(), mk_pki());
     let double = Double::start(&pki).await;
     let admin = mk_kubeconfig(&pki, double.port, token(TOKEN));
@@ -166,7 +166,7 @@ async fn a_cluster_is_asked_what_it_is_and_only_by_who_knows_it() {
 }
 
 #[tokio::test]
-async fn a_silent_cluster_delays_no_other() {
+async fn hanging_cluster_does_not_delay_other_clusters() {
     let ((_double, mut world), pki) = (start().await, mk_pki());
     let silent = Double::start(&pki).await;
     silent.fault(Fault::Silent);

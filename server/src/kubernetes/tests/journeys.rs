@@ -1,4 +1,4 @@
-//! What a link does when all goes well, and when somebody attacks.
+//! Tests the link during normal joins and under attack.
 
 use muster_state::{
     NodeId, Phase,
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::operations::{instruction, signing};
 
-/// As its own kubelet's, with more names than any machine has.
+/// Returns a kubelet's PKCS#10 request with 500 subject alternative names.
 fn endless_pkcs10(common_name: &str) -> String {
     let names: Vec<String> = (0..500).map(|number| format!("name-{number}.example")).collect();
     let mut params = rcgen::CertificateParams::new(names).unwrap();
@@ -38,7 +38,7 @@ async fn until_verdict(double: &Double, name: &str, wanted: &str) {
 }
 
 #[tokio::test]
-async fn a_node_joins_with_a_token_of_its_own_and_one_approved_request() {
+async fn node_joins_with_own_token_and_one_approved_csr() {
     let (double, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
@@ -64,7 +64,7 @@ async fn a_node_joins_with_a_token_of_its_own_and_one_approved_request() {
 }
 
 #[tokio::test]
-async fn a_second_request_is_denied_and_its_token_is_deleted() {
+async fn second_csr_is_denied_and_token_is_deleted() {
     let (double, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
@@ -79,7 +79,7 @@ async fn a_second_request_is_denied_and_its_token_is_deleted() {
 }
 
 #[tokio::test]
-async fn requests_for_other_names_and_groups_are_denied_and_those_of_others_left_alone() {
+async fn mismatched_csrs_are_denied_and_foreign_csrs_ignored() {
     let (double, world) = start().await;
     let (a, token_a) = world.worker("machine-a", "wa").await;
     let (b, token_b) = world.worker("machine-b", "wb").await;
@@ -98,7 +98,7 @@ async fn requests_for_other_names_and_groups_are_denied_and_those_of_others_left
 }
 
 #[tokio::test]
-async fn an_approval_that_meets_a_changed_object_is_made_again() {
+async fn csr_approval_is_retried_after_conflict() {
     let (double, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
@@ -119,7 +119,7 @@ async fn until_message(world: &World, id: &NodeId, phase: Phase, part: &str) {
 }
 
 #[tokio::test]
-async fn a_node_that_is_not_ready_or_gone_is_seen_also_after_the_api_server_has_forgotten() {
+async fn node_status_is_tracked_across_watch_expiry() {
     let (double, world) = start().await;
     let id = world.state(|state| state.nodes.keys().next().cloned()).unwrap();
     assert_eq!(world.node(&id).phase, Phase::Ready, "as its agent has reported");
@@ -130,7 +130,7 @@ async fn a_node_that_is_not_ready_or_gone_is_seen_also_after_the_api_server_has_
     until_message(&world, &id, Phase::WaitingForNodeReady, "no network plugin").await;
     double.put(NODES, node("cp1", "True"));
     until_message(&world, &id, Phase::Ready, "").await;
-    // The watch ends; meanwhile the Node goes, and what happened is forgotten.
+    // The watch ends, the Node is deleted, and the history is compacted.
     double.fault(Fault::WatchesEnd);
     double.remove(NODES, "cp1").unwrap();
     double.forget();
@@ -142,7 +142,7 @@ async fn a_node_that_is_not_ready_or_gone_is_seen_also_after_the_api_server_has_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
+async fn existing_node_follows_pool_labels_and_taints() {
     const ROLE: &str = "node-role.kubernetes.io/infra";
     let (double, world) = start().await;
     double.put(NODES, node("stranger", "True"));
@@ -165,7 +165,7 @@ async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
         })
         .await;
     }
-    // A change that breaks off and is then overtaken leaves nothing behind.
+    // An interrupted change that is then superseded leaves no labels behind.
     for (fault, key) in [(Fault::PatchAnswerLost, "between"), (Fault::None, "last")] {
         let cluster = world.cluster();
         let mut spec = cluster.spec.clone();
@@ -184,7 +184,7 @@ async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_machine_whose_name_a_ready_node_has_gets_no_token_until_that_is_gone() {
+async fn token_is_withheld_while_ready_node_has_same_name() {
     let (double, world) = start().await;
     double.put(NODES, node("w1", "True"));
     until_watched(&double).await;
@@ -196,16 +196,16 @@ async fn a_machine_whose_name_a_ready_node_has_gets_no_token_until_that_is_gone(
     world.stop().await;
 }
 
-/// A change that is told after those before it.
+/// Waits until the link has listed the Nodes and started watching them.
 async fn until_watched(double: &Double) {
     let watches = || double.calls().iter().filter(|call| call.ends_with(NODES)).count();
     until("a watch of Nodes", async || if watches() >= 2 { Ok(()) } else { Err(watches()) }).await;
 }
 
-/// What was asked for may be answered late, after the watch has told that the Node is gone.
+/// A GET response may arrive after the watch has reported that the Node was deleted.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_name_that_was_taken_is_looked_at_again() {
+async fn taken_node_name_is_rechecked() {
     let (double, world) = start().await;
     double.put(NODES, node("w1", "True"));
     until_watched(&double).await;
@@ -217,13 +217,13 @@ async fn a_name_that_was_taken_is_looked_at_again() {
 }
 
 #[tokio::test]
-async fn a_step_whose_files_cannot_be_made_fails_its_node_with_the_reason() {
+async fn payload_rendering_error_fails_node_with_reason() {
     let (_double, world) = start().await;
     let (node, token) = world.worker("machine-1", "w1").await;
     world.joins(&node, &token).await;
     let cluster = world.cluster();
     let mut spec = cluster.spec;
-    // What apply refuses today may have been taken by an earlier release.
+    // An earlier release may have accepted a spec that `apply` now rejects.
     spec.kubeadm.join = serde_json::json!({ "nonsense": 1 });
     world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
     let now = world.state(|state| instruction::of(state, &node)).unwrap();

@@ -1,4 +1,4 @@
-//! Printed join lines. One for a single name needs no approval by a person.
+//! Tests printed join commands. A command for a specific node name needs no manual approval.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{
@@ -62,7 +62,7 @@ async fn until_told(world: &World, reason: &str) {
 }
 
 #[tokio::test]
-async fn a_line_for_a_name_works_once_and_its_second_use_takes_it_back() {
+async fn named_join_command_is_single_use_and_revoked_on_reuse() {
     let (double, world) = start().await;
     let line = print(&world, Some("w9")).await.unwrap();
     assert!(line.text.expose().ends_with(" --node-name w9") && line.approval == Approval::Muster);
@@ -87,7 +87,7 @@ async fn a_line_for_a_name_works_once_and_its_second_use_takes_it_back() {
 }
 
 #[tokio::test]
-async fn a_line_that_must_live_longer_takes_the_place_of_the_one_before_and_says_so() {
+async fn join_command_with_longer_ttl_replaces_previous_one() {
     let (_double, world) = start().await;
     let short = print(&world, Some("w9")).await.unwrap();
     let (node_name, discovery) = (Some(NodeName::parse("w9").unwrap()), Discovery::Token);
@@ -99,7 +99,7 @@ async fn a_line_that_must_live_longer_takes_the_place_of_the_one_before_and_says
 }
 
 #[tokio::test]
-async fn a_name_that_a_ready_node_or_a_machine_of_musters_has_is_refused() {
+async fn join_command_for_taken_node_name_is_rejected() {
     let (double, world) = start().await;
     let taken = print(&world, Some("cp1")).await.map(|_| ()).unwrap_err();
     assert!(taken.to_string().contains("cp1"), "{taken}");
@@ -114,7 +114,7 @@ async fn a_name_that_a_ready_node_or_a_machine_of_musters_has_is_refused() {
 }
 
 #[tokio::test]
-async fn a_line_that_was_printed_before_the_cluster_was_up_works_from_then_on_and_nobody_approves_by_hand() {
+async fn join_command_printed_before_init_works_after_init() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
@@ -152,7 +152,7 @@ async fn a_line_that_was_printed_before_the_cluster_was_up_works_from_then_on_an
 }
 
 #[tokio::test]
-async fn a_line_without_a_name_waits_for_a_person() {
+async fn unnamed_join_command_requires_manual_approval() {
     let (double, world) = start().await;
     let line = print(&world, None).await.unwrap();
     assert_eq!(line.approval, Approval::Person);
@@ -165,7 +165,7 @@ async fn a_line_without_a_name_waits_for_a_person() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_line_that_would_not_work_is_not_printed_and_why_is_said() {
+async fn unusable_join_command_fails_with_reason() {
     let (double, world) = start().await;
     double.signer(Signer::Off);
     let unsigned = print(&world, None).await.map(|_| ()).unwrap_err().to_string();
@@ -182,7 +182,7 @@ async fn a_line_that_would_not_work_is_not_printed_and_why_is_said() {
 }
 
 #[tokio::test]
-async fn a_control_planes_line_brings_kubeadm_certs_back() {
+async fn control_plane_join_command_uploads_kubeadm_certs() {
     let (double, world) = start().await;
     assert!(double.get(SECRETS, "kubeadm-certs").is_none());
     let line = print_as(&world, Role::ControlPlane, Some(NodeName::parse("cp9").unwrap())).await.unwrap();
@@ -199,7 +199,7 @@ async fn a_control_planes_line_brings_kubeadm_certs_back() {
 }
 
 #[tokio::test]
-async fn where_cluster_info_is_closed_no_line_that_needs_it_is_printed() {
+async fn token_discovery_is_rejected_when_cluster_info_is_closed() {
     let (double, world) = start().await;
     let cluster = world.cluster();
     let mut spec = cluster.spec;

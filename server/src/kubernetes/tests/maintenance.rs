@@ -1,4 +1,4 @@
-//! Drain rounds and the reconciliation of settings, against the double.
+//! Tests drain rounds and settings reconciliation against the fake API server.
 
 use muster_cluster::drain::{CORDONED_BY, Drain, DrainedNode};
 use muster_kubeadm::rbac::KUBEADMS_APPROVALS;
@@ -27,7 +27,7 @@ fn mk_pod(name: &str, node: &str, owner: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_drain_evicts_what_budgets_allow_and_lifts_only_its_own_cordon() {
+async fn drain_respects_budgets_and_removes_only_own_cordon() {
     let (double, world) = start().await;
     let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
     let (mut foreign, mut guarded) = (node("w2", "False"), mk_pod("db", "w1", "StatefulSet"));
@@ -68,7 +68,7 @@ async fn a_drain_evicts_what_budgets_allow_and_lifts_only_its_own_cordon() {
 }
 
 #[tokio::test]
-async fn what_an_upgrade_restored_is_deleted_and_an_add_on_that_a_user_installed_stays() {
+async fn objects_restored_by_upgrade_are_deleted_but_user_addons_stay() {
     const APPS: &str = "/apis/apps/v1/namespaces/kube-system";
     let (double, world) = start().await;
     let (daemon_sets, deployments) = (format!("{APPS}/daemonsets"), format!("{APPS}/deployments"));

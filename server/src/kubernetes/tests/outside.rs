@@ -1,5 +1,4 @@
-//! A cluster that Muster did not make: what an administrator's kubeconfig may do there, in the
-//! double's manner.
+//! The fake API server's handlers for imported clusters, which are accessed with a kubeconfig.
 
 use axum::{
     http::{HeaderMap, Method},
@@ -9,9 +8,9 @@ use serde_json::{Value, json};
 
 use super::double::{Double, shown, status};
 
-/// Members may do anything.
+/// The group with full permissions.
 pub(super) const ADMINS: &str = "kubeadm:cluster-admins";
-/// Members may do anything but give rights away.
+/// The group with full permissions, except for granting RBAC permissions.
 pub(super) const OPERATORS: &str = "operators";
 /// The bearer token of an administrator.
 pub(super) const TOKEN: &str = "a-token-of-an-administrator";
@@ -19,13 +18,14 @@ pub(super) const TOKEN: &str = "a-token-of-an-administrator";
 pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-system/configmaps";
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/";
 
-/// Whoever is not let in by a certificate may be by a token.
+/// Authenticates a request by its bearer token, and returns the caller's groups.
 pub(super) fn groups_of_token(headers: &HeaderMap) -> Option<Vec<String>> {
     let shown = headers.get("authorization")?.to_str().ok()?;
     (shown == format!("Bearer {TOKEN}")).then(|| vec![ADMINS.to_owned()])
 }
 
-/// What the double does for those groups alone.
+/// Serves RBAC and ConfigMap requests from `ADMINS` and `OPERATORS`. Returns `None` for other
+/// requests.
 pub(super) fn answer(double: &Double, groups: &[String], method: &Method, path: &str, body: &[u8]) -> Option<Response> {
     let is_in = |group: &str| groups.iter().any(|own| own == group);
     if !is_in(ADMINS) && !is_in(OPERATORS) {
@@ -50,7 +50,7 @@ pub(super) fn answer(double: &Double, groups: &[String], method: &Method, path: 
     Some(shown(&double.get(collection, name).unwrap()))
 }
 
-/// The ConfigMap that kubeadm leaves behind.
+/// Returns a `kubeadm-config` ConfigMap with the given endpoint.
 pub(super) fn kubeadm_config(endpoint: &str) -> Value {
     let configuration = format!(
         "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: v1.36.2\n\

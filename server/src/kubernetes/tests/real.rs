@@ -1,4 +1,4 @@
-//! The same against a real API server and controller manager.
+//! Tests the link against a real API server and controller manager.
 
 use std::{
     path::{Path, PathBuf},
@@ -13,7 +13,7 @@ use super::world::{World, node, pkcs10, pki_of, until};
 
 const PORT: u16 = 17_443;
 
-/// A control plane of this host's own, until it is dropped.
+/// A local Kubernetes control plane that runs until it is dropped.
 pub(super) struct Lab {
     port: u16,
     bin: PathBuf,
@@ -31,7 +31,7 @@ pub(super) fn lab_at(port: u16) -> Lab {
 
 impl Lab {
     fn script(&self, name: &str, arguments: &[&str]) {
-        // Not its output: what it starts would keep the pipe open.
+        // Do not capture the output: the processes that the script starts would keep the pipe open.
         let mut command = Command::new("bash");
         command
             .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/lab").join(name))
@@ -46,7 +46,7 @@ impl Lab {
         self.run.path().join("link")
     }
 
-    /// kubectl as an administrator, or as the holder of a bootstrap token.
+    /// Runs kubectl as an administrator, or with `token` if one is given.
     pub(super) fn kubectl(&self, token: Option<&str>, arguments: &[&str], input: &Value) -> Result<Value, String> {
         let mut command = Command::new(self.bin.join("kubectl"));
         match token {
@@ -71,7 +71,7 @@ impl Lab {
         self.kubectl(None, &["apply", "-f", "-"], object).unwrap();
     }
 
-    /// Posts a certificate request with a token, as a kubelet does.
+    /// Creates a CSR with a bootstrap token, as a kubelet does.
     pub(super) fn post(&self, token: &str, name: &str, pem: &str) -> Result<Value, String> {
         let mut csr = super::world::csr(name, &"abcdef".into(), pem);
         let spec = csr["spec"].as_object_mut().unwrap();
@@ -110,7 +110,7 @@ pub(super) fn pki(lab: &Lab) -> muster_secrets::pki::ClusterPki {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: needs an API server"]
-async fn on_real_kubernetes_only_the_machine_that_holds_its_token_gets_a_certificate() {
+async fn real_cluster_issues_certificate_only_to_token_holder() {
     let lab = lab_at(PORT);
     let mut world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;
     world.until_condition(LinkCondition::Connected).await;
@@ -144,7 +144,7 @@ async fn on_real_kubernetes_only_the_machine_that_holds_its_token_gets_a_certifi
     world.stop().await;
 }
 
-/// Its token is there when the bootstrap signer has signed it.
+/// Checks that a join command's token is signed by the time it is recorded as present.
 async fn a_line_is_signed(lab: &Lab, world: &World) {
     let id = world.line(Purpose::JoinCommand(state::Role::Worker)).await;
     world.until_token(&id, BootstrapTokenState::Present).await;
@@ -155,7 +155,8 @@ async fn a_line_is_signed(lab: &Lab, world: &World) {
     assert!(jws::verify_detached(data(&jws::data_key(id.as_str())), data("kubeconfig"), &token));
 }
 
-/// A line for one name: one certificate without a person, and none for another.
+/// Checks that a join command for a specific name gets one certificate automatically, and no second
+/// one.
 async fn a_named_line_works_once(lab: &Lab, world: &World) {
     let line = super::lines::print(world, Some("l1")).await.unwrap();
     let whole = world.whole_token(&line.token);
@@ -175,8 +176,8 @@ async fn a_named_line_works_once(lab: &Lab, world: &World) {
     lab.until_verdict("l2", "Denied").await;
 }
 
-/// A deletion that is only tried says whether the Secret is there, is allowed to the link, and
-/// deletes nothing.
+/// Checks that the link can use a dry-run deletion to test whether a Secret exists, without
+/// deleting it.
 fn a_tried_deletion_tells(lab: &Lab) {
     let own = serde_json::json!({
         "apiVersion": "v1", "kind": "Secret", "type": "bootstrap.kubernetes.io/token",
@@ -201,7 +202,7 @@ fn a_tried_deletion_tells(lab: &Lab) {
     assert!(tried("bootstrap-token-drydry").unwrap_err().contains("touches bootstrap tokens"));
 }
 
-/// Somebody deletes a token in the cluster: the next link sees it.
+/// Checks that a token deleted from the cluster is detected after a reconnect.
 async fn what_is_missing_is_seen(lab: &Lab, world: &mut World) {
     let id = world.line(Purpose::JoinCommand(state::Role::Worker)).await;
     world.until_token(&id, BootstrapTokenState::Present).await;
@@ -216,7 +217,8 @@ async fn what_is_missing_is_seen(lab: &Lab, world: &mut World) {
     .await;
 }
 
-/// Each with a fresh machine and token: the thief is first, or second.
+/// Checks that CSRs made with a stolen token are denied, whether they arrive before or after the
+/// machine's own CSR.
 async fn attacks(lab: &Lab, world: &World) {
     for (name, subject, organization) in
         [("a1", "system:node:cp1", "system:nodes"), ("a2", "system:node:w1", "system:nodes")]
@@ -236,13 +238,14 @@ async fn attacks(lab: &Lab, world: &World) {
     lab.until_verdict("a3-again", "Denied").await;
     assert_eq!(world.node(&id).locked, None);
     world.until_token(&token, BootstrapTokenState::Deleted).await;
-    // A deleted token authenticates for some seconds more: what it asks for now is denied too.
+    // A deleted token still authenticates for a few seconds. CSRs created in that time are also
+    // denied.
     if lab.post(&whole, "a3-late", &pkcs10("system:node:a3", "system:nodes")).is_ok() {
         lab.until_verdict("a3-late", "Denied").await;
     }
 }
 
-/// What the group of the link may not do, asked of the API server itself.
+/// Checks the limits of the link's permissions against the real API server.
 fn limits_of_its_rights(lab: &Lab, world: &World) {
     let may = |verb: &str, what: &str| {
         let asked =

@@ -1,4 +1,4 @@
-//! A real cluster is brought in by the kubeconfig that kubeadm wrote.
+//! Tests importing a real cluster with the kubeconfig that kubeadm generated.
 
 use muster_kubeadm::{
     cluster_configuration::ClusterConfiguration,
@@ -34,8 +34,9 @@ fn own_bindings(lab: &Lab) -> Vec<String> {
     [list("clusterrolebindings"), list("rolebindings")].concat()
 }
 
-/// The token of an account that has what `muster cluster rbac --link` prints: it may do what a link
-/// does, held by the policy, and look at bindings, but give no rights away.
+/// Returns the token of a ServiceAccount with the RBAC from `muster cluster rbac --link`. It has
+/// the link's permissions, restricted by the admission policy, and can read bindings but not grant
+/// permissions.
 fn limited(lab: &Lab) -> String {
     lab.apply(&json!({
         "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "muster", "namespace": "kube-system" },
@@ -48,7 +49,7 @@ fn limited(lab: &Lab) -> String {
     lab.kubectl(None, &asked, &Value::Null).unwrap()["status"]["token"].as_str().unwrap().to_owned()
 }
 
-/// A custom resource stands before its definition and its Namespace.
+/// Manifests in which a custom resource precedes its CRD and its Namespace.
 const MANIFESTS: &str = "
 { apiVersion: example.com/v1, kind: Pool, metadata: { name: pods, namespace: plugin } }
 ---
@@ -66,7 +67,7 @@ spec:
   versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]
 ";
 
-/// Stores manifests, and waits until the link has tried them.
+/// Stores manifests, waits until the link has tried to apply them, and returns the outcome.
 async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
     let checked = manifests::check(vec![("cni.yaml".into(), text.to_owned().into())]).await.unwrap();
     let request = Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
@@ -78,7 +79,7 @@ async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
     outcome()
 }
 
-/// Checks that the leader applies manifests and the operators' bindings.
+/// Checks that the leader applies manifests and the role bindings for Muster users.
 async fn the_link_applies(world: &World, lab: &Lab) {
     let cluster = || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone());
     let refused = outcome_of(world, "m1", &MANIFESTS.replace("stringData", "data")).await;
@@ -90,8 +91,8 @@ async fn the_link_applies(world: &World, lab: &Lab) {
     assert!(cluster().operators_bound && own_bindings(lab).contains(&"muster:operators:view".to_owned()));
 }
 
-/// What is read beside `kubeadm-config` is read right: it fits the cluster, and a PKI of another
-/// one does not.
+/// Checks that the survey matches the real cluster and its PKI, and returns the cluster's kubeadm
+/// configuration.
 async fn is_as_it_is_written(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguration {
     let found = survey(kubeconfig).await.unwrap();
     assert!(found.kubelet.there().is_some() && found.api_service.is_some() && !found.front_proxy_ca.is_empty());
@@ -104,7 +105,7 @@ async fn is_as_it_is_written(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfi
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: needs an API server"]
-async fn a_real_cluster_is_brought_in_by_the_kubeconfig_that_kubeadm_wrote() {
+async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let lab = lab_at(PORT);
     let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();
     let kubeconfig = Kubeconfig::parse(&text).unwrap();
@@ -122,7 +123,7 @@ async fn a_real_cluster_is_brought_in_by_the_kubeconfig_that_kubeadm_wrote() {
     lab.until_verdict("own", "Approved").await;
     world.has_joined(&id).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
-    // With an account that may not give rights away, and one of them gone.
+    // Delete one binding, and switch to an account that cannot grant permissions.
     lab.kubectl(None, &["delete", "clusterrolebinding", "muster:worker:get-nodes"], &Value::Null).unwrap();
     let account = limited(&lab);
     let foreign = json!({
@@ -133,7 +134,7 @@ async fn a_real_cluster_is_brought_in_by_the_kubeconfig_that_kubeadm_wrote() {
         other => Err(other),
     })
     .await;
-    // By such a one, under the one name that is Muster's, control planes' tokens could read an
+    // A service account token Secret named `kubeadm-certs` would let control plane tokens read that
     // account's credentials.
     let climbs = json!({
         "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token",

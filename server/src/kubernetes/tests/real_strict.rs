@@ -1,5 +1,5 @@
-//! The strict mode against a real API server, which remembers for ten seconds whom a token stands
-//! for.
+//! Tests strict CSR approval against a real API server, which caches token authentication for 10
+//! seconds.
 
 use muster_state::record::{BootstrapTokenState, LinkCondition};
 use serde_json::Value;
@@ -12,14 +12,14 @@ use super::{
 
 const PORT: u16 = 17_483;
 
-/// Whether the API server knows who shows that token.
+/// Checks whether the API server accepts the token.
 fn authenticates(lab: &Lab, token: &str) -> bool {
     lab.kubectl(Some(token), &["auth", "whoami"], &Value::Null).is_ok()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: needs an API server"]
-async fn on_real_kubernetes_a_request_is_approved_when_its_token_lets_nobody_in_and_it_was_the_only_one() {
+async fn real_cluster_approves_sole_csr_after_token_revocation() {
     let lab = lab_at(PORT);
     let world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;
     world.until_condition(LinkCondition::Connected).await;
@@ -32,12 +32,13 @@ async fn on_real_kubernetes_a_request_is_approved_when_its_token_lets_nobody_in_
         joining.push((id, token.clone(), world.whole_token(&token)));
     }
     let post = |at: usize, name: &str, of: &str| lab.post(&joining[at].2, name, &pkcs10(of, "system:nodes"));
-    // A thief is first; the machine's own comes when the token is deleted, and is let in.
+    // The attacker's CSR comes first. The machine's own CSR is still accepted by the API server
+    // after the token is deleted.
     post(1, "w2-stolen", "system:node:w2").unwrap();
     world.until_token(&joining[1].1, BootstrapTokenState::Deleted).await;
     assert!(!secrets(&lab).contains(&format!("bootstrap-token-{}", joining[1].1)));
     post(1, "w2-own", "system:node:w2").unwrap();
-    // The other way round, before it is deleted.
+    // The reverse order, before the token is deleted.
     post(2, "w3-own", "system:node:w3").unwrap();
     post(2, "w3-stolen", "system:node:w3").unwrap();
     post(0, "w1", "system:node:w1").unwrap();

@@ -1,4 +1,4 @@
-//! The double's resources for probes, drains and administrators.
+//! The fake API server's handlers for probes, drains and administrator requests.
 
 use axum::{http::Method, response::Response};
 use muster_kubeadm::rbac::KUBEADMS_APPROVALS;
@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 
 use super::double::{CLUSTER_BINDINGS, Double, NODES, shown, status};
 
-/// Holds the Pods of all namespaces. One with the annotation `budget` cannot be evicted.
+/// The collection for the Pods of all namespaces. A Pod with the annotation `budget` cannot be
+/// evicted.
 pub(super) const PODS: &str = "/api/v1/pods";
 
-/// Returns the current time as the API server writes it.
+/// Returns the current time in RFC 3339 format.
 pub(super) fn now() -> String {
     jiff::Timestamp::from_millisecond(crate::clock::now_ms().try_into().unwrap()).unwrap().to_string()
 }

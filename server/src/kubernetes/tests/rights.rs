@@ -1,4 +1,4 @@
-//! The leader installs its own RBAC, and repairs it.
+//! Tests that the leader installs and repairs its own RBAC.
 
 use muster_kubeadm::{link_rbac::GROUP, rbac::KUBEADMS_APPROVALS};
 use muster_state::{
@@ -14,7 +14,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn the_policy_is_installed_from_1_30_on_and_kubeadms_approvals_are_deleted() {
+async fn rbac_install_adds_policy_from_1_30_and_deletes_auto_approval() {
     for (version, policies) in [("v1.29.4", 0), ("v1.36.2", 1)] {
         let pki = mk_pki();
         let double = Double::start(&pki).await;
@@ -36,7 +36,7 @@ async fn the_policy_is_installed_from_1_30_on_and_kubeadms_approvals_are_deleted
 }
 
 #[tokio::test]
-async fn a_deleted_binding_that_a_controller_needs_is_restored() {
+async fn deleted_controller_binding_is_restored() {
     let (double, world) = start().await;
     double.remove(CLUSTER_BINDINGS, GROUP).unwrap();
     let (_, token) = world.worker("machine-w1", "w1").await;
@@ -46,7 +46,7 @@ async fn a_deleted_binding_that_a_controller_needs_is_restored() {
 }
 
 #[tokio::test]
-async fn a_deleted_binding_that_only_the_probes_need_is_restored() {
+async fn deleted_probe_binding_is_restored() {
     let (double, world) = start().await;
     double.remove(BINDINGS, GROUP).unwrap();
     until("the binding", async || double.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;

@@ -1,5 +1,5 @@
-//! Secrets and `cluster-info` of the double: what the admission policy of the link lets pass, dry
-//! runs, and the signer.
+//! The fake API server's handlers for Secrets and `cluster-info`, including the link's admission
+//! policy, dry runs and the bootstrap signer.
 
 use axum::{
     http::Method,
@@ -15,17 +15,17 @@ pub(super) const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps
 const GROUP_PREFIX: &str = "system:bootstrappers:muster:prod:";
 const CONTENT: &str = "apiVersion: v1\nkind: Config\n";
 
-/// The controller manager's bootstrap signer.
+/// The behaviour of the simulated bootstrap signer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Signer {
-    /// Signs.
+    /// Signs tokens correctly.
     #[default]
     On,
-    /// Does not run.
+    /// Does not sign tokens.
     Off,
-    /// Signs something else.
+    /// Produces signatures over the wrong content.
     Wrong,
-    /// Signs, and the link may not see it.
+    /// Signs tokens, but the link is not allowed to read `cluster-info`.
     Hidden,
 }
 
@@ -76,7 +76,7 @@ fn is_own(secret: &Value) -> bool {
     name == CERTIFICATES || (is_token && (groups.starts_with(GROUP_PREFIX) || is_useless()))
 }
 
-/// With a signature of each token that wants one, as it is now.
+/// Returns `cluster-info` with a signature for each current token that has the signing usage.
 pub(super) fn cluster_info(double: &Double, signer: Signer) -> Response {
     if signer == Signer::Hidden {
         return status(403, "forbidden").into_response();

@@ -1,4 +1,4 @@
-//! Tokens that are to be discovered with are there when they are signed, and not before.
+//! Tests that discovery tokens are recorded as present only after they are signed.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{
@@ -28,7 +28,7 @@ fn told(world: &World, reason: &str) -> usize {
 }
 
 #[tokio::test]
-async fn a_join_lines_token_is_there_once_it_is_signed_and_only_then_is_the_public_map_read() {
+async fn only_discovery_tokens_wait_for_cluster_info_signature() {
     let (double, world) = start().await;
     let (_, own) = world.worker("machine-w1", "w1").await;
     world.until_token(&own, BootstrapTokenState::Present).await;
@@ -44,7 +44,7 @@ async fn a_join_lines_token_is_there_once_it_is_signed_and_only_then_is_the_publ
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_token_that_is_never_signed_is_said_to_be_and_holds_up_no_other() {
+async fn unsigned_token_is_reported_and_does_not_block_others() {
     let (double, world) = start().await;
     for (signer, word) in [
         (Signer::Off, TokenDifference::Unsigned),
@@ -69,7 +69,7 @@ async fn a_token_that_is_never_signed_is_said_to_be_and_holds_up_no_other() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_node_of_a_pool_that_discovers_by_token_waits_for_the_signature_and_says_so() {
+async fn token_discovery_node_reports_waiting_for_signature() {
     let (double, world) = start().await;
     let cluster = ClusterId::from(CLUSTER);
     let (revision, mut spec) =
@@ -86,7 +86,7 @@ async fn a_node_of_a_pool_that_discovers_by_token_waits_for_the_signature_and_sa
 }
 
 #[tokio::test]
-async fn somebody_elses_secret_of_a_tokens_name_stays_and_the_token_is_given_up() {
+async fn token_is_abandoned_if_foreign_secret_has_its_name() {
     let (double, world) = start().await;
     double.fault(Fault::Status(503));
     world.until_condition(LinkCondition::Failing).await;

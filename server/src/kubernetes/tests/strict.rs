@@ -1,5 +1,5 @@
-//! The strict mode against a double: a request is held until nobody can make another one with its
-//! token.
+//! Tests strict CSR approval against the fake API server. A CSR is held until its token can no
+//! longer be used to create another.
 
 use muster_state::{
     NodeId, Reason, TokenId,
@@ -26,7 +26,8 @@ pub(super) async fn become_strict(world: &World) {
     world.server.ledger.propose(update).await.unwrap();
 }
 
-/// A strict cluster; worker `w1` joins, and is that far.
+/// Starts a cluster with strict CSR approval, in which worker `w1` has reached the kubeadm phase
+/// `phase`.
 async fn start_strict(phase: &str) -> (Double, World, NodeId, TokenId) {
     let (double, world) = start().await;
     become_strict(&world).await;
@@ -73,10 +74,10 @@ async fn until_stolen(double: &Double, world: &World, id: &NodeId, token: &Token
     assert!(world.node(id).requests.iter().all(|seen| !seen.approved && !seen.hold.is_waiting()));
 }
 
-/// Another leader takes over, and the object changes, while it is held.
+/// The leader changes and the CSR is modified while the CSR is held.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn the_only_request_is_approved_once_and_after_its_token_is_forgotten() {
+async fn sole_csr_is_approved_once_after_token_cache_expiry() {
     let (double, mut world, id, token) = start_strict("kubelet-start").await;
     double.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -98,7 +99,7 @@ async fn the_only_request_is_approved_once_and_after_its_token_is_forgotten() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thief_who_is_first_gets_no_certificate_and_neither_does_the_machine() {
+async fn stolen_token_used_first_denies_both_csrs() {
     let (double, world, id, token) = start_strict("kubelet-start").await;
     double.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -108,7 +109,7 @@ async fn a_thief_who_is_first_gets_no_certificate_and_neither_does_the_machine()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_thief_who_is_long_before_the_machine_waits_for_it() {
+async fn early_csr_is_held_until_machine_starts_kubelet() {
     let (double, world, id, token) = start_strict("preflight").await;
     double.put(REQUESTS, own("stolen", &token));
     until_held(&world, &id, Hold::AwaitingKubelet).await;
@@ -119,10 +120,10 @@ async fn a_thief_who_is_long_before_the_machine_waits_for_it() {
     world.stop().await;
 }
 
-/// It authenticates for ten seconds more, and a watch may be late.
+/// A deleted token authenticates for another 10 seconds, and the watch may lag.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_second_request_after_the_deletion_denies_both_even_if_no_watch_tells_of_it() {
+async fn late_second_csr_denies_both_even_without_watch_event() {
     for told in [true, false] {
         let (double, world, id, token) = start_strict("kubelet-start").await;
         double.put(REQUESTS, own("own", &token));
@@ -139,7 +140,7 @@ async fn a_second_request_after_the_deletion_denies_both_even_if_no_watch_tells_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn while_the_link_is_down_the_token_is_there_and_nothing_is_approved() {
+async fn held_csr_is_not_approved_while_link_is_down() {
     let (double, world, id, token) = start_strict("kubelet-start").await;
     double.put(REQUESTS, own("csr-1", &token));
     until_held(&world, &id, Hold::GracePeriod).await;
@@ -159,7 +160,7 @@ async fn while_the_link_is_down_the_token_is_there_and_nothing_is_approved() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn two_controllers_at_once_approve_one_request_once() {
+async fn concurrent_controllers_approve_csr_once() {
     let (double, world, id, token) = start_strict("kubelet-start").await;
     let stop = CancellationToken::new();
     let second = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(world.server.clone())));
@@ -175,7 +176,7 @@ async fn two_controllers_at_once_approve_one_request_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_line_for_a_name_is_held_as_well_and_its_second_use_denies_both() {
+async fn named_join_command_csr_is_held_and_reuse_denies_both() {
     let (double, world) = start().await;
     become_strict(&world).await;
     let lines = [print(&world, Some("l1")).await.unwrap(), print(&world, Some("l2")).await.unwrap()];

@@ -1,5 +1,5 @@
-//! A thousand tokens on a real API server: made, used and swept, and what that asks of it.
-//! `THOUSAND` sets another number of machines.
+//! Creates, uses and deletes 1,000 tokens on a real API server, and counts the requests. The
+//! environment variable `THOUSAND` overrides the number of machines.
 
 use std::{
     collections::BTreeMap,
@@ -26,15 +26,15 @@ use super::{
 use crate::operations::mint_token;
 
 const PORT: u16 = 17_543;
-/// Calls of the link for one token at most: whether its name is taken, its Secret, its request, its
-/// end, and one to spare.
+/// The maximum number of requests per token: check the Node name, create the Secret, approve the
+/// CSR, delete the Secret, and one spare.
 const CALLS_MAX: u64 = 5;
-/// What the link asks, as the API server counts it.
+/// The link's request types, as labelled in the API server's metrics.
 const CALLS: [&str; 5] =
     ["GET nodes", "POST secrets", "PUT secrets", "DELETE secrets", "PUT certificatesigningrequests/approval"];
-/// Machines that do something at once.
+/// The number of machines that act concurrently.
 const AT_ONCE: usize = 32;
-/// Longest wait for all of them.
+/// The timeout for all machines to complete one stage.
 const PATIENCE: Duration = Duration::from_secs(300);
 
 #[expect(clippy::disallowed_methods, reason = "how many is said by the environment")]
@@ -42,7 +42,7 @@ fn machines() -> usize {
     std::env::var("THOUSAND").ok().and_then(|text| text.parse().ok()).unwrap_or(1_000)
 }
 
-/// Requests so far, by verb and resource, as the API server counts them.
+/// Returns the request counts from the API server's metrics, by verb and resource.
 fn requests(lab: &Lab) -> BTreeMap<String, u64> {
     let Ok(Value::String(text)) = lab.kubectl(None, &["get", "--raw", "/metrics"], &Value::Null) else {
         return BTreeMap::new();
@@ -71,7 +71,7 @@ fn cluster_info_bytes(lab: &Lab) -> usize {
     cluster_info(lab).len()
 }
 
-/// Each at once with some others.
+/// Runs `work` for each item, with up to `AT_ONCE` running concurrently.
 async fn each<T: Clone + Send + 'static, F>(all: &[T], work: impl Fn(T) -> F)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -102,7 +102,7 @@ async fn until_all(what: &str, number: usize, count: impl AsyncFn() -> usize) ->
     }
 }
 
-/// As a kubelet does.
+/// Creates a CSR with a bootstrap token, as a kubelet does.
 async fn post(client: Client, token: String, name: String) {
     let mut csr = csr(&name, &"abcdef".into(), &pkcs10(&format!("system:node:{name}"), "system:nodes"));
     let spec = csr["spec"].as_object_mut().unwrap();
@@ -113,7 +113,7 @@ async fn post(client: Client, token: String, name: String) {
     client.request_text(request.body(csr.to_string().into_bytes()).unwrap()).await.unwrap();
 }
 
-/// Machines that have passed their checks, by name.
+/// Adds one worker per name that has passed preflight, and returns their IDs.
 async fn admitted(world: &Arc<World>, names: &[String]) -> Vec<NodeId> {
     each(names, |name| {
         let world = world.clone();
@@ -127,8 +127,8 @@ async fn admitted(world: &Arc<World>, names: &[String]) -> Vec<NodeId> {
     names.iter().map(of).collect()
 }
 
-/// Each is told to join, and its kubelet asks for a certificate: how long it took to ask, until all
-/// were approved in the cluster, and until it had signed all.
+/// Instructs each node to join and creates its kubelet's CSR. Returns the time until all CSRs were
+/// created, approved and signed.
 async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Duration; 3] {
     each(all, |(node, token)| {
         let world = world.clone();
@@ -168,13 +168,13 @@ async fn swept(world: &Arc<World>, nodes: &[NodeId]) -> Duration {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: needs an API server"]
-async fn a_thousand_tokens_are_made_used_and_swept_with_few_calls_each() {
+async fn thousand_tokens_need_few_api_calls_each() {
     let lab = lab_at(PORT);
     let world = Arc::new(World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await);
     world.until_condition(LinkCondition::Connected).await;
     let names: Vec<String> = (0..machines()).map(|number| format!("t{number}")).collect();
     let nodes = admitted(&world, &names).await;
-    // The cluster has a token of its own, which its controller manager signs when it is up.
+    // Wait until the controller manager has signed the cluster's own token.
     until("the signature of its own token", async || match cluster_info(&lab) {
         signed if signed.contains("jws-kubeconfig-") => Ok(()),
         other => Err(other),
@@ -223,7 +223,7 @@ fn count(world: &World, wanted: BootstrapTokenState) -> usize {
     world.state(|state| state.bootstrap_tokens.values().filter(|token| token.state == wanted).count())
 }
 
-/// Requests that are approved, and those that the cluster has signed.
+/// Returns the number of approved CSRs and the number of signed CSRs.
 fn approved(lab: &Lab) -> (usize, usize) {
     let columns = "custom-columns=C:.status.conditions[0].type,S:.status.certificate";
     let text = lab.kubectl(None, &["get", "csr", "--no-headers", "-o", columns], &Value::Null).unwrap();

@@ -1,4 +1,4 @@
-//! A cluster that the leader can reach only through the agent of its control plane.
+//! Tests a cluster that the leader can reach only through the agent on its control plane.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use super::{
 };
 
 /// Starts a cluster whose addresses refuse connections, and an agent on `cp1` that connects tunnels
-/// to `double`. Notifying all waiters cuts the open tunnels.
+/// to `double`. Calling `notify_waiters` on the returned `Notify` closes the open tunnels.
 pub(super) async fn start_behind_agent(pki: &ClusterPki, double: &Double) -> (World, Arc<Notify>) {
     let (world, id) = (World::start_at(pki, "127.0.0.1:1", "127.0.0.9").await, NodeId::from("machine-cp1"));
     world.attaches(&id).await;
@@ -60,7 +60,7 @@ async fn answer(tunnel: Tunnel, target: TunnelTarget, port: u16) {
 }
 
 #[tokio::test]
-async fn the_link_works_through_a_tunnel_and_resumes_its_watch_after_a_cut() {
+async fn link_works_through_tunnel_and_resumes_watch_after_disconnect() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
     let (world, cut) = start_behind_agent(&pki, &double).await;
@@ -82,7 +82,7 @@ async fn the_link_works_through_a_tunnel_and_resumes_its_watch_after_a_cut() {
 }
 
 #[tokio::test]
-async fn a_foreign_certificate_behind_a_tunnel_is_rejected() {
+async fn untrusted_certificate_behind_tunnel_is_rejected() {
     let stranger = Double::start(&mk_pki()).await;
     let (world, _) = start_behind_agent(&mk_pki(), &stranger).await;
     world.until_condition(LinkCondition::Untrusted).await;

@@ -1,5 +1,5 @@
-//! Join windows: `kubeadm-certs` comes when a control plane needs it and goes after; and who may
-//! read `cluster-info`.
+//! Tests the lifecycle of `kubeadm-certs` during a join window, and public access to
+//! `cluster-info`.
 
 use muster_kubeadm::{
     certificate_key::CertificateKey,
@@ -37,7 +37,7 @@ async fn until_gone(double: &Double) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn kubeadm_certs_is_there_while_a_control_plane_joins_and_the_next_one_gets_another_key() {
+async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
     let (double, world) = start().await;
     assert!(double.names(SECRETS).is_empty(), "nobody needs it yet");
     let (id, token) = world.control_plane("machine-cp2", "cp2").await;
@@ -76,7 +76,7 @@ async fn kubeadm_certs_is_there_while_a_control_plane_joins_and_the_next_one_get
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everybodys_right_to_read_cluster_info_is_told_and_taken_away_on_request() {
+async fn public_cluster_info_is_reported_and_closed_on_request() {
     let (double, world) = start().await;
     let public = || world.cluster().link.and_then(|link| link.cluster_info_public);
     until("word of it", async || if public() == Some(true) { Ok(()) } else { Err(public()) }).await;

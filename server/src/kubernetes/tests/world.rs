@@ -1,5 +1,5 @@
-//! A server with a real log that leads a fleet with one cluster, and machines that do what
-//! the state asks of them.
+//! A test fixture: a Muster leader with a real Raft log and one cluster, plus helpers that act as
+//! its machines.
 
 use std::{
     collections::BTreeMap,
@@ -34,10 +34,10 @@ use crate::{
     },
 };
 
-/// Longest wait for what must come; a loaded machine takes its time.
+/// The timeout for expected events, long enough for a heavily loaded machine.
 const SOON: Duration = Duration::from_secs(40);
 
-/// Waits until a condition holds; on timeout says what was seen last.
+/// Polls until `look` succeeds. On timeout, panics with the last observed value.
 pub(super) async fn until<T: std::fmt::Debug>(what: &str, look: impl AsyncFn() -> Result<(), T>) {
     let began = Instant::now();
     loop {
@@ -61,20 +61,20 @@ pub(super) struct World {
 }
 
 impl World {
-    /// A cluster of that PKI at that endpoint, whose first control plane `cp1` has joined. The
-    /// links run.
+    /// Starts a server with one cluster, whose first control plane `cp1` has joined, and runs the
+    /// link.
     pub(super) async fn start(pki: &ClusterPki, endpoint: &str) -> Self {
         Self::start_at(pki, endpoint, "").await
     }
 
-    /// The same, and `cp1` says that it is at that address.
+    /// Starts like [`Self::start`], with `cp1` reporting `address` as its IP address.
     pub(super) async fn start_at(pki: &ClusterPki, endpoint: &str, address: &str) -> Self {
         let world = Self::early(pki, endpoint).await;
         world.comes_up(address).await;
         world
     }
 
-    /// A cluster of that PKI at that endpoint, without any machine. The links run.
+    /// Starts a server with one cluster that has no machines yet, and runs the cluster tasks.
     pub(super) async fn early(pki: &ClusterPki, endpoint: &str) -> Self {
         let founded = Founded::start(UrlSettings::default()).await;
         let create = mk_create(&founded.server, CLUSTER.into(), pki, endpoint);
@@ -82,12 +82,12 @@ impl World {
         Self::leading(founded)
     }
 
-    /// The first control plane `cp1` joins, and says that it is at that address.
+    /// Joins the first control plane `cp1`, which reports `address` as its IP address.
     pub(super) async fn comes_up(&self, address: &str) {
         first_control_plane(&self.server, address).await;
     }
 
-    /// A cluster that exists, with that PKI, brought in by that kubeconfig. The links run.
+    /// Starts a server with one cluster imported from `kubeconfig`, and runs the link.
     pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
         let founded = Founded::start(UrlSettings::default()).await;
         let create = mk_imported(&founded.server, CLUSTER.into(), pki, kubeconfig, workers_only);
@@ -101,7 +101,7 @@ impl World {
         Self { server, founded, stop, links }
     }
 
-    /// Ends the links and begins anew, as another leader does.
+    /// Restarts the cluster tasks, as a leader change would.
     pub(super) async fn reconnect(&mut self) {
         self.stop.cancel();
         (&mut self.links).await.unwrap();
@@ -109,7 +109,7 @@ impl World {
         self.links = tokio::spawn(self.stop.clone().run_until_cancelled_owned(kubernetes::run(self.server.clone())));
     }
 
-    /// Ends the links, then the log.
+    /// Stops the cluster tasks, then the server.
     pub(super) async fn stop(self) {
         self.stop.cancel();
         self.links.await.unwrap();
@@ -155,12 +155,12 @@ impl World {
         until("the token's state", async || if seen().0 == wanted { Ok(()) } else { Err(seen()) }).await;
     }
 
-    /// A worker that has passed its checks.
+    /// Adds a worker that has passed preflight.
     pub(super) async fn machine(&self, id: &str, name: &str) -> NodeId {
         admit(&self.server, id, "worker", name, "").await
     }
 
-    /// Its agent comes again, by a stream.
+    /// Records that the node's agent has connected with a stream.
     pub(super) async fn attaches(&self, node: &NodeId) {
         let stream = Attachment { server: 1, start: 1, stream: 1 };
         self.server
@@ -170,7 +170,7 @@ impl World {
             .unwrap();
     }
 
-    /// The same with a token, not yet known to the cluster.
+    /// Adds a worker and issues its bootstrap token, whose Secret does not exist yet.
     pub(super) async fn worker(&self, id: &str, name: &str) -> (NodeId, TokenId) {
         let node = self.machine(id, name).await;
         let cluster = ClusterId::from(CLUSTER);
@@ -178,12 +178,12 @@ impl World {
         (node.clone(), token.await.unwrap())
     }
 
-    /// A token for a join line, not yet known to the cluster.
+    /// Issues a token for a join command. Its Secret does not exist yet.
     pub(super) async fn line(&self, purpose: Purpose) -> TokenId {
         mint_token::run(&self.server, &ClusterId::from(CLUSTER), purpose, 3_600_000).await.unwrap()
     }
 
-    /// A backup control plane, likewise.
+    /// Adds another control plane and issues its bootstrap token, whose Secret does not exist yet.
     pub(super) async fn control_plane(&self, id: &str, name: &str) -> (NodeId, TokenId) {
         let node = admit(&self.server, id, "cp", name, "").await;
         let cluster = ClusterId::from(CLUSTER);
@@ -191,7 +191,8 @@ impl World {
         (node.clone(), token.await.unwrap())
     }
 
-    /// A control plane at that address that has come to its etcd step, and holds no permit yet.
+    /// Adds a control plane at `address` and advances it to its etcd join step, without granting
+    /// the permit.
     pub(super) async fn comes_to_etcd(&self, id: &str, name: &str, address: &str) -> NodeId {
         let node = admit(&self.server, id, "cp", name, address).await;
         let cluster = ClusterId::from(CLUSTER);
@@ -208,7 +209,7 @@ impl World {
         node
     }
 
-    /// Its current step fails, and the machine is reset.
+    /// Reports that the node's current step failed and the machine was reset.
     pub(super) async fn fails(&self, node: &NodeId) {
         self.reports(node, JobOutcome::Failed { cause: "Timeout".into(), message: "no answer".into(), clean: true })
             .await;
@@ -226,12 +227,12 @@ impl World {
             .unwrap();
     }
 
-    /// It is told to join, once its token is there.
+    /// Waits for the token's Secret, then instructs the node to join as a worker.
     pub(super) async fn joins(&self, node: &NodeId, token: &TokenId) {
         self.is_told(node, token, vec![JobKind::JoinWorker, JobKind::WaitReady]).await;
     }
 
-    /// It is told these steps, once its token is there.
+    /// Waits for the token's Secret, then instructs the node to run `steps`.
     pub(super) async fn is_told(&self, node: &NodeId, token: &TokenId, steps: Vec<JobKind>) {
         self.until_token(token, BootstrapTokenState::Present).await;
         self.server
@@ -241,29 +242,29 @@ impl World {
             .unwrap();
     }
 
-    /// kubeadm has come to that phase on it.
+    /// Reports that kubeadm has reached `phase` on the node.
     pub(super) async fn is_at(&self, node: &NodeId, phase: &str) {
         self.reports(node, JobOutcome::Running { phase: phase.into(), observation: None }).await;
     }
 
-    /// It reports that it has joined, and that its Node is Ready.
+    /// Reports that the worker has joined and its Node is Ready.
     pub(super) async fn has_joined(&self, node: &NodeId) {
         self.has_done(node, &[JobKind::JoinWorker, JobKind::WaitReady]).await;
     }
 
-    /// It reports these steps as done.
+    /// Reports that the node has completed `steps`.
     pub(super) async fn has_done(&self, node: &NodeId, steps: &[JobKind]) {
         for step in steps {
             succeed(&self.server, node, *step).await;
         }
     }
 
-    /// What the cluster's record says now.
+    /// Returns the cluster's current record.
     pub(super) fn cluster(&self) -> Cluster {
         self.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone())
     }
 
-    /// The token as a machine would use it.
+    /// Returns the full token as `ID.SECRET`.
     pub(super) fn whole_token(&self, id: &TokenId) -> String {
         let record = self.state(|state| state.bootstrap_tokens[id].clone());
         let keys = self.server.keys().unwrap();
@@ -321,7 +322,7 @@ async fn first_control_plane(server: &Server, address: &str) {
     }
 }
 
-/// Enrolled, approved into a pool under a name, attached, and found fit.
+/// Enrols a machine, approves it into `pool` as `name`, and marks its preflight as passed.
 async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str) -> NodeId {
     let (ledger, key) = (&server.ledger, key_of(id));
     let node = ledger.propose(mk_enrol(id, None)).await.unwrap().node;
@@ -345,7 +346,7 @@ async fn succeed(server: &Server, node: &NodeId, step: JobKind) {
     server.ledger.propose(report).await.unwrap();
 }
 
-/// A PKCS#10 for a subject, PEM.
+/// Returns a PEM-encoded PKCS#10 request for the given subject.
 pub(super) fn pkcs10(common_name: &str, organization: &str) -> String {
     let mut params = rcgen::CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
@@ -358,7 +359,7 @@ pub(super) fn request(params: &rcgen::CertificateParams) -> String {
     params.serialize_request(&KeyPair::generate().unwrap()).unwrap().pem().unwrap()
 }
 
-/// The request's object, as the API server fills in who made it.
+/// Returns a CSR object with the requester fields that the API server sets for `token`.
 pub(super) fn csr(name: &str, token: &TokenId, pem: &str) -> Value {
     use base64::Engine as _;
     json!({
@@ -375,7 +376,7 @@ pub(super) fn csr(name: &str, token: &TokenId, pem: &str) -> Value {
     })
 }
 
-/// A Node's object.
+/// Returns a Node object whose Ready condition has the status `ready`.
 pub(super) fn node(name: &str, ready: &str) -> Value {
     let ready =
         json!({ "type": "Ready", "status": ready, "reason": "KubeletNotReady", "message": "no network plugin" });
@@ -390,7 +391,7 @@ pub(super) fn node(name: &str, ready: &str) -> Value {
     })
 }
 
-/// Files of a PKI by name.
+/// Loads a cluster PKI from the files in `directory`.
 pub(super) fn pki_of(directory: &std::path::Path) -> ClusterPki {
     let mut files: BTreeMap<String, Vec<u8>> = BTreeMap::new();
     for name in [
@@ -408,7 +409,7 @@ pub(super) fn pki_of(directory: &std::path::Path) -> ClusterPki {
     muster_secrets::pki::import(&files, now_ms()).unwrap().pki
 }
 
-/// So that a future's type can be named nowhere else.
+/// Awaits `work`, and panics if it takes longer than `SOON`.
 pub(super) async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
     tokio::time::timeout(SOON, work).await.unwrap_or_else(|_| panic!("{what} takes too long"))
 }

@@ -15,7 +15,7 @@ fn remove(server: u64, force: bool) -> RemoveServer {
 }
 
 #[test]
-fn only_the_leader_plans() {
+fn only_leader_plans_steps() {
     let mut world = World::founded();
     world.approved(2);
     assert!(!world.plan().is_empty());
@@ -24,7 +24,7 @@ fn only_the_leader_plans() {
 }
 
 #[test]
-fn an_approved_server_is_taken_in_as_a_learner_where_it_says_it_is() {
+fn approved_server_is_added_as_learner() {
     let mut world = World::founded();
     world.applicant(2);
     assert_eq!(world.plan(), [], "nobody has approved it");
@@ -39,7 +39,7 @@ fn an_approved_server_is_taken_in_as_a_learner_where_it_says_it_is() {
 }
 
 #[test]
-fn a_vote_comes_only_after_it_has_kept_up_has_the_data_keys_and_shows_a_voters_certificate() {
+fn promotion_requires_catch_up_data_keys_and_voter_certificate() {
     let mut world = World::of_learners([2]);
     world.done(PromoteServer { server: 2 });
     assert_eq!(world.plan(), [], "it has not kept up for long enough");
@@ -55,7 +55,7 @@ fn a_vote_comes_only_after_it_has_kept_up_has_the_data_keys_and_shows_a_voters_c
 }
 
 #[test]
-fn a_leader_without_the_data_keys_hands_none_over_and_starts_no_epoch() {
+fn leader_without_data_keys_plans_no_key_steps() {
     let mut world = World::of_voters([1, 2, 3]);
     world.joined(4);
     world.done(PromoteServer { server: 4 });
@@ -71,7 +71,7 @@ fn a_leader_without_the_data_keys_hands_none_over_and_starts_no_epoch() {
 }
 
 #[test]
-fn servers_that_are_ready_together_get_their_votes_together() {
+fn ready_learners_are_promoted_together() {
     let mut world = World::of_learners([2, 3]);
     for server in [2, 3] {
         world.done(PromoteServer { server });
@@ -82,7 +82,7 @@ fn servers_that_are_ready_together_get_their_votes_together() {
 }
 
 #[test]
-fn a_removed_voter_stops_voting_then_leaves_then_a_new_epoch_starts_and_the_old_one_ends() {
+fn voter_removal_demotes_removes_and_rotates_data_key() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     let rotation = [Step::StartEpoch, Step::ResealSecrets, Step::EndEpoch(1)];
@@ -95,7 +95,7 @@ fn a_removed_voter_stops_voting_then_leaves_then_a_new_epoch_starts_and_the_old_
 }
 
 #[test]
-fn a_removed_learner_just_leaves() {
+fn learner_removal_needs_no_key_rotation() {
     let mut world = World::of_learners([2]);
     world.done(remove(2, false));
     assert_eq!(world.plan(), [Step::RemoveMember(2)]);
@@ -104,7 +104,7 @@ fn a_removed_learner_just_leaves() {
 }
 
 #[test]
-fn a_leader_that_was_removed_hands_over_and_the_next_one_takes_it_out() {
+fn removed_leader_transfers_leadership_before_leaving() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(1, false));
     world.lag(2, 7);
@@ -119,7 +119,7 @@ fn a_leader_that_was_removed_hands_over_and_the_next_one_takes_it_out() {
 }
 
 #[test]
-fn a_removed_leader_never_learns_the_new_data_key() {
+fn removed_leader_never_learns_new_data_key() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(1, false));
     world.fall_silent(2);
@@ -128,7 +128,7 @@ fn a_removed_leader_never_learns_the_new_data_key() {
 }
 
 #[test]
-fn a_voter_is_not_taken_away_while_those_that_remain_are_no_majority_that_answers() {
+fn voter_removal_waits_for_responsive_quorum() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     world.fall_silent(2);
@@ -141,7 +141,7 @@ fn a_voter_is_not_taken_away_while_those_that_remain_are_no_majority_that_answer
 }
 
 #[test]
-fn no_vote_is_given_that_would_cost_the_majority() {
+fn promotion_that_would_lose_quorum_is_not_planned() {
     let mut world = World::of_voters([1, 2]);
     world.joined(3);
     world.done(PromoteServer { server: 3 });
@@ -153,7 +153,7 @@ fn no_vote_is_given_that_would_cost_the_majority() {
 }
 
 #[test]
-fn a_joint_configuration_is_finished_before_anything_else() {
+fn joint_configuration_is_finished_first() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
     world.approved(4);
@@ -164,7 +164,7 @@ fn a_joint_configuration_is_finished_before_anything_else() {
 }
 
 #[test]
-fn a_member_without_a_record_is_the_founder_or_was_removed_long_ago() {
+fn member_without_record_is_removed_unless_first_server() {
     let mut world = World::unregistered();
     assert_eq!(world.plan(), [], "the founder has not registered yet");
     world.register(1);
@@ -175,7 +175,7 @@ fn a_member_without_a_record_is_the_founder_or_was_removed_long_ago() {
 }
 
 #[test]
-fn epochs_that_seal_nothing_any_more_make_room_for_the_one_that_is_due() {
+fn epoch_limit_retires_old_epoch_before_starting_new() {
     let mut world = World::of_voters([1, 2]);
     let fleet = world.state.fleet.as_mut().unwrap();
     let copies = fleet.epochs[&1].clone();
@@ -198,7 +198,7 @@ fn epochs_that_seal_nothing_any_more_make_room_for_the_one_that_is_due() {
 }
 
 #[test]
-fn only_a_leader_with_the_data_keys_rotates() {
+fn key_rotation_requires_leader_with_data_keys() {
     let mut world = World::of_voters([1, 2]);
     world.take(&Step::StartEpoch);
     assert_eq!(world.plan(), [Step::ResealSecrets]);
@@ -209,11 +209,11 @@ fn only_a_leader_with_the_data_keys_rotates() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever operators say, and whoever falls silent or leads: no step takes the majority away,
-    /// steps may be taken late and twice, and once all answer again the group comes to be what is
-    /// wanted.
+    /// Under any sequence of user commands, unresponsive servers and leader changes: no step loses
+    /// the quorum, steps may run late or twice, and once all servers respond the membership
+    /// converges to the desired one.
     #[test]
-    fn the_group_never_loses_its_majority_and_becomes_what_is_wanted(
+    fn membership_keeps_quorum_and_converges(
         actions in proptest::collection::vec((0..12_u8, 0..8_u8, any::<bool>()), 1..80),
     ) {
         let mut world = World::of_voters([1, 2, 3]);
@@ -221,7 +221,7 @@ proptest! {
             world.action(what, which);
             let planned = world.plan();
             if late {
-                // Between the plan and its steps something else happens.
+                // Simulate another event between planning and running the steps.
                 world.action(what.wrapping_add(which) % 12, which);
             }
             for step in planned {

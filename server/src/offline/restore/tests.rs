@@ -28,7 +28,7 @@ impl Host {
 }
 
 #[tokio::test]
-async fn a_server_opens_what_was_restored_as_the_first_of_the_new_fleet() {
+async fn restored_directory_opens_as_first_server_of_new_fleet() {
     let host = Host::new();
     let restored = fill(&host.config, mk_contents()).await.unwrap();
     let consensus = muster_consensus::open(Options::new(host.data_dir(), FOUNDER), Arc::new(NoPeers)).await.unwrap();
@@ -43,7 +43,7 @@ async fn a_server_opens_what_was_restored_as_the_first_of_the_new_fleet() {
 }
 
 #[tokio::test]
-async fn a_directory_that_holds_something_is_left_as_it_is() {
+async fn restore_refuses_non_empty_directory() {
     let host = Host::new();
     std::fs::create_dir(host.data_dir()).unwrap();
     std::fs::write(host.data_dir().join("notes"), "mine").unwrap();
@@ -59,7 +59,7 @@ async fn a_directory_that_holds_something_is_left_as_it_is() {
 }
 
 #[tokio::test]
-async fn a_seal_key_that_is_there_is_used_and_one_for_another_number_is_not() {
+async fn restore_reuses_seal_key_and_requires_server_id_1() {
     let mut host = Host::new();
     let made = seal_key::find(&host.config, true, |_| ()).map(drop);
     made.unwrap();

@@ -1,4 +1,5 @@
-//! Notes for the operator on tokens and nodes that a changed cluster file does not update.
+//! Builds notes on how a changed cluster file affects, or fails to update, existing tokens and
+//! nodes.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use muster_state::{
     record::{Cluster, ClusterSpec, NamedNode, Placement, Pool, TokenStanding},
 };
 
-/// Names in one sentence.
+/// Maximum number of names listed in one note.
 const NAMES_SHOWN: usize = 10;
 
 pub(super) fn listed(mut names: Vec<String>) -> String {
@@ -17,14 +18,15 @@ pub(super) fn listed(mut names: Vec<String>) -> String {
     if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
 }
 
-/// What the new file would end, if anything. An operator must confirm it.
+/// Describes the disruptive effects of the `new` spec (invalidated tokens, evicted Pods), if any.
+/// The user must confirm them.
 pub(super) fn losses(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let all: Vec<String> =
         tokens(state, cluster, new, now_ms).into_iter().chain(evictions(state, cluster, new)).collect();
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// A note on the joined nodes whose pool gets a new `NoExecute` taint.
+/// Returns a note on the joined nodes whose pool gets a new `NoExecute` taint.
 fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<String> {
     let evicts = |pool: &str| {
         let (Some(was), Some(is)) = (cluster.spec.pool(pool), new.pool(pool)) else { return false };
@@ -35,7 +37,7 @@ fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<Stri
     (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", listed(names)))
 }
 
-/// A note on the live tokens of pools that are being removed.
+/// Returns a note on the live tokens of pools that are being removed.
 fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let goes = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
@@ -44,8 +46,8 @@ fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> O
     (!live.is_empty()).then(|| format!("live tokens lose their pool, and let no machine in any more: {}", listed(live)))
 }
 
-/// Notes on nodes that do not match the file, one per reason. A node keeps the pool and name that
-/// it was admitted with.
+/// Returns notes on nodes that do not match the `new` spec, one per reason. A node keeps the pool
+/// and name that it was admitted with.
 pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
     let (was_named, is_named) = (named(&cluster.spec), named(new));
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();

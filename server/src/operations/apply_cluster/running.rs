@@ -1,4 +1,4 @@
-//! Refuses the changes of a cluster file that Muster would store but never apply to the cluster.
+//! Rejects cluster file changes that Muster would store but never apply to the running cluster.
 
 use muster_kubeadm::rollout;
 use muster_state::{
@@ -9,12 +9,12 @@ use muster_state::{
 use super::left_behind::listed;
 use crate::operations::{OperationError, cluster_version};
 
-/// Checks the change to `new`, and returns notes on the settings that take effect only later.
-/// `already_applied` is the operator's statement that the cluster was changed by hand.
+/// Validates the change to `new`, and returns notes on the settings that take effect only later.
+/// `already_applied` means that the user has reconfigured the cluster by hand.
 ///
 /// # Errors
-/// [`OperationError::Invalid`] for a change that would not reach the cluster, and
-/// [`OperationError::NotNow`] for one that `kubeadm init` would miss because it has started.
+/// Returns [`OperationError::Invalid`] for a change that cannot be rolled out, and
+/// [`OperationError::NotNow`] for one that a running `kubeadm init` would miss.
 pub(super) fn check(
     state: &State,
     cluster: &Cluster,
@@ -49,7 +49,7 @@ pub(super) fn check(
     Ok(notes)
 }
 
-/// Finds the node that was told to run `kubeadm init` and has not failed.
+/// Returns the node that has been assigned `kubeadm init` and has not failed, if any.
 fn initialising_node(state: &State, cluster: &Cluster) -> Option<String> {
     let mut nodes = state.control_planes(&cluster.id).filter(|node| !node.has_stopped());
     nodes.find(|node| node.steps.iter().any(|step| step.kind == JobKind::Init)).map(|node| node.label())
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn settings_are_frozen_while_init_runs_and_can_be_fixed_after_it_fails() {
+    fn settings_are_frozen_during_init_until_it_fails() {
         let mut state = mk_state();
         let id = fixture::control_plane(&mut state, "c0", "cp0");
         let cluster = state.clusters[&CLUSTER.into()].clone();

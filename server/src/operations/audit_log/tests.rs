@@ -13,7 +13,7 @@ fn kept(server: &Server) -> Vec<AuditRecord> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_is_on_the_disk_whole_and_is_written_anew_if_it_was_another_ones() {
+async fn audit_log_is_persisted_and_rebuilt_after_divergence() {
     let mut founded = Founded::start(UrlSettings::default()).await;
     let home = tempfile::tempdir().unwrap();
     founded.server.history = History::open(home.path());
@@ -33,7 +33,7 @@ async fn the_log_is_on_the_disk_whole_and_is_written_anew_if_it_was_another_ones
     catch_up(&founded.server).await.unwrap();
     assert_eq!(kept(&founded.server), own);
 
-    // Nobody has what is missing, and there is nobody to ask: what follows is not lost for that.
+    // A gap that no server can fill must not block later records.
     founded.server.history.forget_audit_records().unwrap();
     let first = AuditRecord { sequence: 0, ..own[0].clone() };
     founded.server.history.keep_audit_records(&[first]).unwrap();

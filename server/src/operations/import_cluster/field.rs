@@ -1,4 +1,5 @@
-//! Clusters and cluster files from people's reports, from the operation to what is shown.
+//! Regression tests for clusters and cluster files from field reports, from the operation to the
+//! messages shown.
 
 use muster_kubeadm::{cluster_configuration::ClusterConfiguration, existing::Seen};
 use muster_secrets::pki::ClusterPki;
@@ -20,7 +21,7 @@ fn request() -> Request {
     Request { caller: "ann".into(), id: uuid::Uuid::new_v4().to_string(), digest: muster_state::Digest([1; 32]) }
 }
 
-/// The record, and all that the operator is told.
+/// Imports a cluster and returns its record, with all warnings and notes.
 async fn import(
     founded: &Founded,
     pki: &ClusterPki,
@@ -34,7 +35,7 @@ async fn import(
     Ok((cluster, said))
 }
 
-/// The notes, or the refusal.
+/// Applies `spec` and returns the notes or the error message.
 async fn apply(founded: &Founded, spec: &Value, dry_run: bool) -> Result<String, String> {
     let order =
         ApplyOrder { spec: ClusterSpec::from_json(&spec.to_string()).unwrap(), dry_run, ..ApplyOrder::default() };
@@ -48,7 +49,7 @@ fn mk_file(pool: Value) -> Value {
 }
 
 #[tokio::test]
-async fn a_name_of_75_characters_is_refused_by_apply_with_that_reason() {
+async fn apply_rejects_node_name_longer_than_63_characters() {
     let founded = Founded::start(UrlSettings::default()).await;
     let name = "worker-01a346cae00e2fcda.rack-17.row-4.hall-b.datacentre-north.site.example";
     let named = |name: &str| mk_file(json!({ "name": "w", "role": "worker", "nodes": [{ "name": name }] }));
@@ -57,14 +58,14 @@ async fn a_name_of_75_characters_is_refused_by_apply_with_that_reason() {
             let refused = apply(&founded, &named(name), dry_run).await.unwrap_err();
             assert!(refused.starts_with("spec.pools[0].nodes[0].name: ") && refused.contains("takes 63"), "{refused}");
         }
-        // `muster node import` changes a cluster that is there.
+        // `muster node import` updates an existing cluster, so cover that case too.
         apply(&founded, &named(&"n".repeat(63)), is_there).await.unwrap();
     }
     founded.stop().await;
 }
 
 #[tokio::test]
-async fn apply_says_it_when_the_pools_want_more_nodes_than_the_pod_subnet_has_room_for() {
+async fn apply_warns_when_pod_subnet_is_too_small() {
     let founded = Founded::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "w", "role": "worker", "count": 403 }));
     let is_said = |notes: String| notes.contains("has addresses for 256 nodes, not for 403");
@@ -78,7 +79,7 @@ async fn apply_says_it_when_the_pools_want_more_nodes_than_the_pod_subnet_has_ro
 }
 
 #[tokio::test]
-async fn one_nodes_address_for_all_is_refused_by_apply_with_field_and_reason() {
+async fn apply_rejects_node_specific_address_in_shared_args() {
     let founded = Founded::start(UrlSettings::default()).await;
     let mut file = mk_file(json!({ "name": "c", "role": "control-plane" }));
     file["kubeadm"]["cluster"] = json!({
@@ -94,7 +95,7 @@ async fn one_nodes_address_for_all_is_refused_by_apply_with_field_and_reason() {
 }
 
 #[tokio::test]
-async fn the_import_makes_kubesprays_cluster_one_for_workers_only_and_says_why() {
+async fn kubespray_cluster_imports_as_workers_only() {
     let founded = Founded::start(UrlSettings::default()).await;
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors/kubeadm-files/kubespray-cluster.yaml");
     let found = ClusterConfiguration::parse(&std::fs::read_to_string(path).unwrap()).unwrap();
@@ -102,7 +103,7 @@ async fn the_import_makes_kubesprays_cluster_one_for_workers_only_and_says_why()
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("certificatesDir is /etc/kubernetes/ssl"), "{said}");
     assert!(said.contains("etcd.external.certFile in kubeadm-config: it has one node's name"), "{said}");
-    // Its workers' kubelets find the CA, also after a cluster file that does not know of that.
+    // Workers' kubelets must still find the CA after applying a cluster file that omits the flag.
     let mut file = mk_file(json!({ "name": "worker", "role": "worker", "count": 2 }));
     file["kubernetes"] = json!({ "version": "v1.36.2", "endpoint": "192.0.2.11:6443" });
     apply(&founded, &file, false).await.unwrap();
@@ -113,7 +114,7 @@ async fn the_import_makes_kubesprays_cluster_one_for_workers_only_and_says_why()
 }
 
 #[tokio::test]
-async fn the_import_says_that_kubeadm_config_does_not_exist_and_refuses_also_if_the_version_is_given() {
+async fn import_rejects_missing_kubeadm_config_even_with_version() {
     let (founded, pki) = (Founded::start(UrlSettings::default()).await, mk_pki());
     let found = |configuration| Survey { version: "v1.34.3".into(), configuration, ..Survey::default() };
     let mut given = bare();
@@ -128,7 +129,7 @@ async fn the_import_says_that_kubeadm_config_does_not_exist_and_refuses_also_if_
 }
 
 #[tokio::test]
-async fn the_import_sees_that_another_version_runs_tells_the_command_and_lets_no_control_plane_join() {
+async fn version_mismatch_imports_as_workers_only_with_fix() {
     let founded = Founded::start(UrlSettings::default()).await;
     let written = ClusterConfiguration { kubernetes_version: "v1.33.1".into(), ..mk_found("192.0.2.11:6443") };
     let found = Survey { version: "v1.34.3".into(), ..written.into() };
@@ -141,7 +142,7 @@ async fn the_import_sees_that_another_version_runs_tells_the_command_and_lets_no
 }
 
 #[tokio::test]
-async fn one_authority_for_everything_is_taken_with_a_warning() {
+async fn import_warns_about_shared_cas() {
     let founded = Founded::start(UrlSettings::default()).await;
     let (pki, found) = (mk_pki(), || Survey::from(mk_found("192.0.2.11:6443")));
     assert_eq!(import(&founded, &pki, bare(), found()).await.unwrap().1, "");

@@ -56,7 +56,7 @@ fn settled(spec: ClusterSpec, found: Option<&ClusterConfiguration>) -> Result<Cl
 }
 
 #[test]
-fn what_is_not_written_is_the_clusters_own() {
+fn omitted_fields_are_filled_from_cluster() {
     let spec = settled(bare(), Some(&mk_found("k8s.example.org"))).unwrap();
     assert_eq!(
         (spec.kubernetes.version.as_str(), spec.kubernetes.endpoint.as_str()),
@@ -71,7 +71,7 @@ fn what_is_not_written_is_the_clusters_own() {
 }
 
 #[test]
-fn feature_gates_that_its_version_knows_come_along_beside_what_was_written() {
+fn supported_feature_gates_are_merged_into_spec() {
     let whole =
         serde_json::json!({ "featureGates": { "ControlPlaneKubeletLocalMode": false, "EtcdLearnerMode": true } });
     let found = ClusterConfiguration { kubernetes_version: "v1.34.3".into(), whole, ..mk_found("k8s:6443") };
@@ -83,7 +83,7 @@ fn feature_gates_that_its_version_knows_come_along_beside_what_was_written() {
 }
 
 #[test]
-fn what_is_written_otherwise_than_the_cluster_has_it_is_refused_with_both() {
+fn conflicting_field_is_rejected_with_both_values() {
     let found = mk_found("192.0.2.11:6443");
     for spec in [
         with(|own| own.version = "v1.35.0".into()),
@@ -123,7 +123,7 @@ pub(super) fn roles(spec: &ClusterSpec) -> Vec<Role> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_kubeconfig_alone_brings_in_a_cluster_to_which_workers_can_be_added() {
+async fn kubeconfig_only_import_allows_only_workers() {
     let pki = mk_pki();
     let (founded, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
@@ -133,7 +133,7 @@ async fn a_kubeconfig_alone_brings_in_a_cluster_to_which_workers_can_be_added() 
     assert!(cluster.credentials.is_some());
     assert_eq!(cluster.spec.csr_approval(), CsrApproval::Muster);
     assert_eq!(cluster.certificates[0].pins.len(), 1);
-    // It is sealed: nothing of it is in the state, and only a voter opens it.
+    // The kubeconfig is sealed: the state has no plaintext, and only a voter can decrypt it.
     let state = founded.server.ledger.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
     assert!(!state.contains("current-context"));
     let Credentials { secret, server, user, not_after_ms } = cluster.credentials.unwrap();
@@ -144,7 +144,7 @@ async fn a_kubeconfig_alone_brings_in_a_cluster_to_which_workers_can_be_added() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_its_pki_control_planes_can_be_added_unless_it_has_no_stable_endpoint() {
+async fn adding_control_planes_requires_pki_and_stable_endpoint() {
     let pki = mk_pki();
     let kubeconfig = || mk_kubeconfig(&pki, "abc");
     let (founded, id) = import(Some(&pki), kubeconfig(), mk_found("192.0.2.11:6443")).await.unwrap();
@@ -162,7 +162,7 @@ async fn with_its_pki_control_planes_can_be_added_unless_it_has_no_stable_endpoi
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn credentials_are_replaced_by_others_of_the_same_cluster_only() {
+async fn replacement_credentials_must_match_cluster() {
     let pki = mk_pki();
     let (founded, id) = import(None, mk_kubeconfig(&pki, "old"), mk_found("192.0.2.11:6443")).await.unwrap();
     let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
@@ -179,7 +179,7 @@ async fn credentials_are_replaced_by_others_of_the_same_cluster_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_file_need_not_repeat_what_the_cluster_said_of_itself() {
+async fn apply_inherits_settings_found_at_import() {
     let pki = mk_pki();
     let (founded, id) = import(None, mk_kubeconfig(&pki, "abc"), mk_found("192.0.2.11:6443")).await.unwrap();
     let spec = || {
@@ -204,7 +204,7 @@ async fn a_cluster_file_need_not_repeat_what_the_cluster_said_of_itself() {
 }
 
 #[test]
-fn a_pki_without_a_file_that_control_planes_need_adds_none() {
+fn incomplete_pki_allows_only_workers() {
     let (pki, found) = (mk_pki(), Survey::from(mk_found("192.0.2.11:6443")));
     let is_for_workers = |files: &PkiFiles| !judge(files, &found, &bare()).workers_only.is_empty();
     for name in [file::SA_KEY, file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT] {

@@ -1,7 +1,7 @@
-//! Join lines that carry a whole configuration. They are used for a node with settings that have no
-//! kubeadm flag, and for a cluster whose first control plane is not up yet. That cluster's CA and
-//! the token already exist, so a machine can run the line early and joins when the cluster comes
-//! up.
+//! Join commands that embed a full kubeadm configuration. They are used for a node with settings
+//! that have no kubeadm flag, and for a cluster whose first control plane is not up yet. In that
+//! case the CA and token already exist, so a machine can run the command early and join when the
+//! cluster comes up.
 
 use std::time::Duration;
 
@@ -22,11 +22,11 @@ use crate::operations::{
     payload::{NodeSettings, open_certificate_key, open_token},
 };
 
-/// The discovery timeout of a line that waits. kubeadm's default of five minutes assumes a running
-/// cluster.
+/// Discovery timeout of a join command that waits for its cluster. kubeadm's default of 5 minutes
+/// assumes a running cluster.
 const WAITS_FOR: Duration = Duration::from_secs(24 * 3600);
 
-/// Checks that a line can wait for its cluster.
+/// Checks that the requested join command can wait for an uninitialised cluster.
 pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), OperationError> {
     let why = if order.node_name.is_none() {
         "a line that waits for it is for one node: name it with --node-name"
@@ -40,8 +40,8 @@ pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), O
     Err(OperationError::NotNow(format!("cluster {} has no control plane yet, and {why}", cluster.spec.name)))
 }
 
-/// Where the node of a named line belongs: to the pool that names it, or to the only one of its
-/// role.
+/// Returns the settings and role of a named join command's node. Its pool is the one that lists it,
+/// or else the only pool with its role.
 fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
     let spec = &cluster.spec;
     let (name, role) = record.purpose.line_name().zip(record.purpose.line_role())?;
@@ -51,7 +51,7 @@ fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSe
     Some((NodeSettings { spec, pool, name, machine: None }, role))
 }
 
-/// Whether the cluster file has settings for this node beyond its name.
+/// Checks whether the cluster file has settings for this node beyond its name.
 pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     place(cluster, record).is_some_and(|(place, _)| {
         let node = place.node_inputs();
@@ -59,8 +59,8 @@ pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     })
 }
 
-/// Renders the line. Before the cluster is up it also sets the discovery timeout, which has no
-/// kubeadm flag.
+/// Renders the join command. Before the cluster is up, it also sets the discovery timeout, which
+/// has no kubeadm flag.
 pub(super) fn render(
     server: &Server,
     cluster: &Cluster,

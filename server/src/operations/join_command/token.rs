@@ -1,5 +1,5 @@
-//! The bootstrap token of a join line: found or made, and known to the cluster before the line is
-//! printed.
+//! Reuses or creates the bootstrap token of a join command, and waits until it exists in the
+//! cluster.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ use tokio::time::timeout;
 use super::cluster as cluster_of;
 use crate::operations::{OperationError, Server, mint_token};
 
-/// How long the leader may take to create the token in the cluster. It normally takes a
-/// second, including the signature; a busy API server takes longer.
+/// Timeout for the leader to create the token in the cluster. This normally takes 1 second,
+/// including the signature; a busy API server takes longer.
 const KNOWN_WITHIN: Duration = Duration::from_secs(25);
 
-/// Tokens of lines for the same node that work, or will.
+/// Returns the active or pending tokens of join commands for the same node.
 pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
     let Some(name) = purpose.line_name() else { return Vec::new() };
     let is_one = |token: &&Record| {
@@ -27,17 +27,15 @@ pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose)
     server.ledger.read(ids)
 }
 
-/// Reuses a live, unused token of that purpose, or mints one. Waits until it exists in the cluster
-/// and, for token discovery, is signed. A new token that is not ready in time
-/// is revoked.
+/// Reuses a live, unused token with the same purpose, or creates one. Waits until it exists in the
+/// cluster and, for token discovery, is signed. A new token that is not ready in time is revoked.
 pub(super) async fn known_token(
     server: &Server,
     cluster: &Cluster,
     purpose: Purpose,
     ttl_ms: u64,
 ) -> Result<TokenId, OperationError> {
-    // Printing a line again soon after gives the same token, because the first line may already be
-    // in use.
+    // Reuse a recent token, because the join command printed earlier may already be in use.
     let until_ms = server.ledger.now_ms().saturating_add(ttl_ms / 2);
     let is_for_control_plane = purpose.line_role() == Some(Role::ControlPlane);
     let is_known = |token: &Record| token.state == BootstrapTokenState::Present && token.expires_ms >= until_ms;
@@ -64,7 +62,7 @@ pub(super) async fn known_token(
     known.map(|()| token)
 }
 
-/// Takes a token that waits for its cluster already, or mints one.
+/// Reuses a pending token of an uninitialised cluster, or creates one.
 pub(super) async fn coming_token(
     server: &Server,
     cluster: &ClusterId,
@@ -79,8 +77,8 @@ pub(super) async fn coming_token(
     }
 }
 
-/// Waits until `kubeadm-certs` is there. The token of a control plane's line keeps it there for as
-/// long as it lives.
+/// Waits until `kubeadm-certs` has been uploaded. A control plane join token keeps it uploaded for
+/// the token's lifetime.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let mut watch = server.ledger.watch(|_| true);
     let uploaded = timeout(KNOWN_WITHIN, async {
@@ -100,7 +98,7 @@ async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), Operatio
 fn check_way(cluster: &Cluster) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     match &cluster.link {
-        // A link that is about to connect is waited for.
+        // The link is still connecting, so the caller can wait for it.
         None => Ok(()),
         Some(link) if link.condition == LinkCondition::Connected => Ok(()),
         Some(link) => Err(OperationError::NotNow(format!(
@@ -110,7 +108,7 @@ fn check_way(cluster: &Cluster) -> Result<(), OperationError> {
     }
 }
 
-/// The unused token of this purpose that satisfies `is_good` and expires last.
+/// Returns the latest-expiring unused token that has this purpose and satisfies `is_good`.
 fn unused(
     server: &Server,
     cluster: &ClusterId,
@@ -132,7 +130,7 @@ fn unused(
     })
 }
 
-/// Waits until the cluster knows it.
+/// Waits until token `id` exists in the cluster.
 async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(), OperationError> {
     let settled = |state: &State| match state.bootstrap_tokens.get(id).map(|token| token.state) {
         Some(BootstrapTokenState::Present) => Some(Ok(())),

@@ -1,4 +1,4 @@
-//! For `kubeadm init`: the whole PKI and `init.yaml`.
+//! The payload for `kubeadm init`: the whole PKI and `init.yaml`.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::{File, NodeSettings, Payload, Records, open_certificate_key, open_tok
 use crate::operations::Server;
 
 const CONFIG: &str = "init.yaml";
-/// The phases that are skipped, because the leader uploads kubeadm-certs only while it is
+/// The `kubeadm init` phases to skip, because the leader uploads `kubeadm-certs` only while it is
 /// needed. kubeadm refuses to skip the first phase without the second.
 const SKIPPED_PHASES: [&str; 2] = ["upload-certs", "show-join-command"];
 
@@ -28,7 +28,7 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     Ok(Payload { files, config_path, scrub, ..Payload::default() })
 }
 
-/// `init.yaml`, and what in it must never be shown.
+/// Renders `init.yaml`, and returns it with the secret values to redact from output.
 fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
     let spec = &records.cluster.spec;
     let certificate_key = open_certificate_key(server, &records.cluster.id, &records.cluster)?;
@@ -52,7 +52,7 @@ fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Z
     Ok((render_init(&inputs)?, scrub))
 }
 
-/// What `kubeadm init` is told of a cluster and a machine, without any secret.
+/// Returns the non-secret `kubeadm init` inputs for a node and its cluster.
 pub(super) fn inputs(place: &NodeSettings<'_>) -> anyhow::Result<InitInputs> {
     let (spec, some) = (place.spec, |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty()));
     Ok(InitInputs {

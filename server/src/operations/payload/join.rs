@@ -1,5 +1,5 @@
-//! For `kubeadm join`: `join.yaml`, the discovery file, and for control planes that get them
-//! directly, the PKI.
+//! The payload for `kubeadm join`: `join.yaml`, the discovery file, and the PKI for control planes
+//! that receive it directly.
 
 use anyhow::anyhow;
 use muster_cluster::job::RESUME_CONFIG;
@@ -29,7 +29,8 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     // Use the node's own credentials once it has them, because the token may be gone by then.
     let by_kubeconfig = || DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None };
     let token = match records.token(records.node.bootstrap_token.as_ref()) {
-        // The record of an ended token is swept after a day. Such a step can still be resumed.
+        // An expired token's record is garbage-collected after 1 day, but the step can still be
+        // resumed.
         Err(_) if kind == JobKind::JoinWhole => None,
         token => kind.begins_join().then_some(token).transpose()?,
     };
@@ -84,7 +85,7 @@ struct DiscoveryInputs {
     tls_token: Option<BootstrapToken>,
 }
 
-/// Discovery with the bootstrap token, by the method that the pool specifies.
+/// Builds the discovery inputs for a bootstrap token, using the pool's discovery method.
 fn by_token(
     pool: &Pool,
     ca: &CaCertificate,

@@ -1,4 +1,4 @@
-//! What kubeadm is told about the machine itself.
+//! Builds the node-specific parts of the kubeadm configuration.
 
 use std::net::IpAddr;
 
@@ -14,20 +14,20 @@ use muster_state::{
 
 use super::Records;
 
-/// The node that kubeadm is to make of a machine.
+/// The inputs that determine a node's kubeadm settings.
 pub(crate) struct NodeSettings<'a> {
-    /// Its cluster.
+    /// The spec of the node's cluster.
     pub spec: &'a ClusterSpec,
-    /// The pool that it belongs to.
+    /// The node's pool, if any.
     pub pool: Option<&'a Pool>,
-    /// Its name.
+    /// The node's name.
     pub name: &'a NodeName,
-    /// The machine; `None` where a join line is made for whoever runs it.
+    /// The machine's record, or `None` if it is unknown, as for a join command.
     pub machine: Option<&'a Node>,
 }
 
 impl Records {
-    /// Whom this payload is for.
+    /// Returns the settings of the node that this payload is for.
     pub(super) fn of_machine(&self) -> NodeSettings<'_> {
         let spec = &self.cluster.spec;
         NodeSettings { spec, pool: spec.pool(&self.place.pool), name: &self.place.name, machine: Some(&self.node) }
@@ -35,7 +35,7 @@ impl Records {
 }
 
 impl NodeSettings<'_> {
-    /// What kubeadm is told about the machine.
+    /// Returns the node registration settings for kubeadm.
     pub(in crate::operations) fn node_inputs(&self) -> NodeInputs {
         let mut kubelet_args = Vec::new();
         if let Some(id) = self.provider_id() {
@@ -49,8 +49,9 @@ impl NodeSettings<'_> {
         if !labels.is_empty() {
             kubelet_args.push(("node-labels".to_owned(), labels.join(",")));
         }
-        // kubeadm leaves this out where the host has the node's name. DHCP or cloud-init may change
-        // that name at the next boot, and the kubelet would then be refused as another node.
+        // kubeadm omits this flag if the hostname equals the node name. DHCP or cloud-init may
+        // change the hostname at the next boot, and the kubelet would then be rejected as a
+        // different node.
         if self.machine.is_some() {
             kubelet_args.push(("hostname-override".to_owned(), self.name.to_string()));
         }
@@ -65,9 +66,10 @@ impl NodeSettings<'_> {
         }
     }
 
-    /// The same, for the machine's own call. A control plane with several addresses registers with
-    /// the one that its API server advertises: left alone, the kubelet may take a virtual address.
-    /// This is no requirement, so a flag on the machine still wins.
+    /// Returns the node registration settings for a kubeadm run by the agent. A control plane with
+    /// several addresses also gets `node-ip` set to its API server's address, because the kubelet
+    /// might otherwise pick a virtual IP. This is only a default: a flag on the machine overrides
+    /// it.
     pub(crate) fn own_inputs(&self) -> NodeInputs {
         let mut inputs = self.node_inputs();
         let fields = &self.spec.kubeadm;
@@ -81,10 +83,10 @@ impl NodeSettings<'_> {
         inputs
     }
 
-    /// Where its API server listens. The addresses in the cluster file take precedence over those
-    /// that the machine reports. The first one in the family of the first service subnet is
-    /// preferred, because the API server requires the same family. Without any address, kubeadm
-    /// uses that of the default route.
+    /// Returns the address and port of the node's API server. Addresses in the cluster file take
+    /// precedence over those that the machine reports. The first address in the IP family of the
+    /// first service subnet is preferred, because the API server requires the same family. Without
+    /// an address, kubeadm uses that of the default route.
     pub(in crate::operations) fn local_api(&self) -> LocalApi {
         let is_ipv6 = subnets::of_services(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
         let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
@@ -99,28 +101,28 @@ impl NodeSettings<'_> {
         self.spec.named_node(self.name).map(|(_, node)| node)
     }
 
-    /// The node's `providerID`: as set for the node, or else as its pool says. Muster's own uses
-    /// the node's id, not the hardware UUID, which vendors sometimes reuse.
+    /// Returns the node's `providerID`: the value set for the node, or else according to its pool.
+    /// Muster's own uses the node ID, not the hardware UUID, which vendors sometimes reuse.
     fn provider_id(&self) -> Option<String> {
         if let Some(named) = self.named().filter(|named| !named.provider_id.is_empty()) {
             return Some(named.provider_id.clone());
         }
         let is_musters = match self.pool.and_then(|pool| pool.provider_id) {
             Some(who) => who == ProviderId::Muster,
-            // A cloud controller manager sets its own, and could not replace ours.
+            // A cloud controller manager sets its own `providerID`, and could not replace Muster's.
             None => !has_cloud_provider(&self.spec.kubeadm),
         };
         self.machine.filter(|_| is_musters).map(|node| format!("muster://{}", node.id))
     }
 }
 
-/// The pool's taints in addition to kubeadm's default ones.
+/// Returns the pool's taints combined with kubeadm's default taints.
 fn taints(pool: Option<&Pool>) -> Taints {
     let Some(pool) = pool.filter(|pool| !pool.taints.is_empty()) else { return Taints::Default };
     let kubeadms = (pool.role == Role::ControlPlane).then(Taint::of_control_planes);
-    // What does not parse was refused when the cluster file was applied.
+    // Invalid taints were rejected when the cluster file was applied.
     let own: Vec<Taint> = pool.taints.iter().filter_map(|text| text.parse().ok()).collect();
-    // The API server refuses a Node that has one key with one effect twice.
+    // The API server rejects a Node with two taints of the same key and effect.
     let kubeadms = kubeadms.filter(|it| !own.iter().any(|taint| taint.key == it.key && taint.effect == it.effect));
     Taints::Exactly(kubeadms.into_iter().chain(own).collect())
 }

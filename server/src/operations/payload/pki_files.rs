@@ -1,4 +1,4 @@
-//! A cluster's PKI as it lies on a control plane.
+//! Builds the files of a control plane's PKI directory.
 
 use muster_kubeadm::{
     certs_secret::EtcdTopology,
@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use super::File;
 use crate::operations::{Server, sealed_secret::Secret};
 
-/// Certificates, public key and every private key that is stored.
+/// Returns the cluster's CA certificates, `sa.pub` and decrypted private keys as files.
 pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<File>> {
     let keys = server.keys()?;
     let lay = |name: &str, mode, content: Zeroizing<Vec<u8>>| File {
@@ -61,7 +61,7 @@ mod tests {
     };
 
     #[tokio::test]
-    async fn a_cluster_with_etcd_elsewhere_gives_a_new_control_plane_what_it_needs_to_speak_to_it() {
+    async fn external_etcd_client_files_are_sent_to_control_planes() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/vectors/external-etcd");
         let files = read_dir(&folder.join("pki")).unwrap();
         let configuration = std::fs::read_to_string(folder.join("kubeadm-config.yaml")).unwrap();

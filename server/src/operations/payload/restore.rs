@@ -1,4 +1,4 @@
-//! For a control plane that is restored by hand from a snapshot of etcd.
+//! Payloads for a control plane that is restored manually from an etcd snapshot.
 
 use muster_kubeadm::config::{DEFAULT_CERTIFICATES_DIR, InitInputs, render_init};
 use muster_secrets::pki::file::CA_CRT;
@@ -11,12 +11,12 @@ use zeroize::Zeroizing;
 use super::{File, NodeSettings, Payload, init, pki_files};
 use crate::operations::{Server, cluster_version};
 
-/// What these phases of `kubeadm init` make is in the snapshot, and may have been changed since the
-/// cluster was made.
+/// The `kubeadm init` phases to skip. Their objects are in the etcd snapshot, and may have been
+/// modified since the cluster was created.
 const SKIPPED: [&str; 5] = ["upload-config", "upload-certs", "bootstrap-token", "addon", "show-join-command"];
 
-/// The cluster's PKI, and kubeadm's configuration for a control plane of that name. Call it only
-/// after the release has committed.
+/// Returns the cluster's PKI and the kubeadm configuration for the control plane `name`. Call only
+/// after the release has been committed.
 pub(in crate::operations) fn render(
     server: &Server,
     cluster: &Cluster,
@@ -32,8 +32,8 @@ pub(in crate::operations) fn render(
     Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
 }
 
-/// The CA certificate that an adopted control plane must have. Its agent compares, and writes
-/// nothing.
+/// Returns a payload with the CA certificate that an adopted control plane must have. The agent
+/// only compares it and writes nothing.
 pub(super) fn adopt(cluster: &Cluster) -> Payload {
     let files = cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).map(|ca| File {
         path: format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"),

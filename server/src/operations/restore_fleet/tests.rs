@@ -28,7 +28,7 @@ fn keys_of(state: &State, seal: SealKey, server: u64) -> Keys {
     keyring::open(state.fleet.as_ref().unwrap(), &own, server, NOW_MS).unwrap().unwrap()
 }
 
-/// What a backup of a fleet with one cluster holds.
+/// Builds the backup contents of a fleet with one cluster.
 pub(crate) fn mk_contents() -> Contents {
     let mut state = State::default();
     state.apply_command(NOW_MS, found_fleet::make(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
@@ -57,7 +57,7 @@ pub(crate) fn mk_contents() -> Contents {
 }
 
 #[test]
-fn the_new_fleet_opens_every_secret_with_its_own_key_and_the_old_keys_open_none() {
+fn restore_reencrypts_all_secrets_with_new_key() {
     let contents = mk_contents();
     let old = Sealer::new(&contents.head.fleet, contents.keys.clone()).unwrap();
     let old_id = contents.head.fleet.clone();
@@ -83,7 +83,7 @@ fn the_new_fleet_opens_every_secret_with_its_own_key_and_the_old_keys_open_none(
 }
 
 #[test]
-fn machines_know_the_new_fleet_by_the_old_pin() {
+fn restored_fleet_verifies_against_old_pin() {
     let contents = mk_contents();
     let before = keyring::anchors(contents.state.fleet.as_ref().unwrap()).unwrap().pin().to_string();
     let restored = make(contents, &mk_seal_key(2), 1, LATER_MS).unwrap();
@@ -98,7 +98,7 @@ fn machines_know_the_new_fleet_by_the_old_pin() {
 }
 
 #[test]
-fn the_old_root_key_signs_the_next_intermediates_too() {
+fn restore_keeps_root_ca_key() {
     let restored = make(mk_contents(), &mk_seal_key(2), 1, LATER_MS).unwrap();
     let keys = keys_of(&restored.state, mk_seal_key(2), 1);
     let fleet = restored.state.fleet.as_ref().unwrap();
@@ -107,7 +107,7 @@ fn the_old_root_key_signs_the_next_intermediates_too() {
 }
 
 #[test]
-fn keys_that_do_not_open_a_secret_stop_the_restore_and_name_it() {
+fn undecryptable_secret_fails_restore_and_is_named() {
     let mut contents = mk_contents();
     contents.keys = vec![DataKey::generate(1).unwrap()];
     let error = make(contents, &mk_seal_key(2), 1, LATER_MS).unwrap_err();

@@ -1,9 +1,9 @@
-//! Decrypts a snapshot for an operator, into a tar archive with all else that a restore needs:
+//! Exports an etcd snapshot as a decrypted tar archive, with everything else that a restore needs:
 //!
 //! ```text
-//! kubeadm.yaml                  for `kubeadm init`
-//! files/etc/kubernetes/pki/…    the cluster's CAs and the key of its service accounts
-//! encryption-configuration.yaml the API server's keys for Secrets, if it has any
+//! kubeadm.yaml                  configuration for `kubeadm init`
+//! files/etc/kubernetes/pki/…    the cluster's CAs and service account key
+//! encryption-configuration.yaml the API server's encryption keys for Secrets, if any
 //! etcd.db
 //! ```
 
@@ -21,26 +21,27 @@ use crate::{
     operations::{OperationError, Server, payload, sealed_secret::Secret},
 };
 
-/// The size of a block of a tar archive. Two empty ones end it.
+/// Size of a tar block, in bytes. Two empty blocks end an archive.
 const BLOCK: u64 = 512;
 
-/// An archive that is being made.
+/// A streaming export of an etcd snapshot as a tar archive.
 pub struct Export {
-    /// The snapshot in it.
+    /// The record of the snapshot being exported.
     pub snapshot: Snapshot,
     source: Source,
     decryptor: Decryptor,
-    /// The files before `etcd.db`, until they are sent.
+    /// The archive entries that precede `etcd.db`, or `None` once they have been sent.
     first: Option<Builder<Vec<u8>>>,
-    /// The size of `etcd.db`, once it is known.
+    /// Size of `etcd.db` in bytes, once it is known.
     bytes: u64,
 }
 
 impl Export {
-    /// Commits the release of a snapshot to `caller`, and opens its key. Number 0 is the newest.
+    /// Starts an export: commits the release of etcd snapshot `number` to `caller`, and decrypts
+    /// its key. Number 0 selects the newest snapshot.
     ///
     /// # Errors
-    /// If there is no such snapshot, or no server gives a copy.
+    /// Returns an error if the snapshot does not exist, or no reachable server has a copy.
     pub async fn begin(server: &Server, id: &ClusterId, number: u64, caller: String) -> Result<Self, OperationError> {
         let keys = server.keys()?;
         let found = server.ledger.read(|state| {
@@ -68,15 +69,15 @@ impl Export {
         Ok(Self { snapshot, source, decryptor, first: Some(first), bytes: 0 })
     }
 
-    /// Whether the last piece was made, and all of the snapshot was verified.
+    /// Checks whether the whole snapshot has been read and verified.
     pub const fn is_over(&self) -> bool {
         self.source.is_over()
     }
 
-    /// The next bytes of the archive; there may be none.
+    /// Returns the next chunk of the archive, which may be empty.
     ///
     /// # Errors
-    /// If the snapshot can't be read, or is damaged.
+    /// Returns an error if the snapshot cannot be read or is corrupt.
     pub async fn next_piece(&mut self) -> anyhow::Result<Vec<u8>> {
         let piece = self.source.next_piece().await?;
         let plain = self.decryptor.push(&piece, self.is_over())?;

@@ -1,5 +1,6 @@
-//! Brings this server's disk in line with the state: fetches the snapshots that it lacks, deletes
-//! those that are not wanted or leave the log too little room, and says which it has.
+//! Reconciles the etcd snapshots on this server's disk with the state. Fetches missing snapshots,
+//! deletes those that are unneeded or leave too little space for the Raft log, and reports which
+//! ones this server has.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,24 +14,25 @@ use tokio::time::{sleep, timeout};
 use super::source::{Source, is_sound_here, other_holders};
 use crate::operations::Server;
 
-/// How often the disk is looked at while the state does not change.
+/// Interval between reconciliations while the state is unchanged.
 const LOOK_EVERY: Duration = Duration::from_secs(15);
-/// The least pause between two looks at the state: clusters change often while machines join.
+/// Minimum delay between reads of the state, because clusters change often while machines join.
 const SETTLE: Duration = Duration::from_millis(200);
-/// How often all copies are read, to find those that the disk has damaged.
+/// Interval between checksum verifications of all local copies, to detect disk corruption.
 const VERIFY_EVERY: Duration = Duration::from_secs(24 * 3_600);
 
-/// A snapshot that this server should have.
+/// A snapshot that this server should store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Wanted {
-    /// How many newer ones of its cluster are on some server.
+    /// Number of newer snapshots of the same cluster that some server holds.
     rank: usize,
     snapshot: Snapshot,
 }
 
-/// Runs until the server stops.
+/// Reconciles this server's etcd snapshot copies with the state until the server stops.
 pub async fn keep(server: Server) {
-    // A server that was restored from a backup has its snapshots before it has a record.
+    // Wait for this server's record: after a restore from a backup, its snapshots exist before the
+    // record does.
     let is_known = |state: &State| state.servers.get(&server.id).map(drop);
     if server.ledger.until(|change| matches!(change, Change::Server(_)), is_known).await.is_err() {
         return;
@@ -60,8 +62,9 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// The snapshots for this server, the newest of each cluster first. One that is no keeper any more
-/// holds on to its copies until enough others have one.
+/// Returns the snapshots that this server should store, with the newest of each cluster first. A
+/// server that is no longer a snapshot keeper retains its copies until enough other servers have
+/// one.
 fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     let (is_keeper, mut all) = (state.snapshot_keepers().contains(&own), Vec::new());
     for cluster in state.clusters.values() {
@@ -78,15 +81,17 @@ fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     all
 }
 
-/// Those for which the disk has room, if `spare` bytes are free beside the snapshots that are
-/// `here`. The newest of each cluster always stays, and room is left for its successor.
+/// Returns the wanted snapshots that fit on the disk, given `spare` free bytes in addition to the
+/// snapshots already `here`. The newest of each cluster is always included, and space is reserved
+/// for its successor.
 fn fitting<'a>(wanted: &'a [Wanted], here: &BTreeSet<String>, spare: i128) -> Vec<&'a Snapshot> {
     let bytes = |it: &Wanted| i128::from(it.snapshot.content.bytes);
     let used: i128 = wanted.iter().filter(|it| here.contains(&it.snapshot.key.id)).map(bytes).sum();
     let next = wanted.iter().filter(|it| it.rank == 0).map(bytes).max().unwrap_or_default();
     let mut room = spare + used - 2 * next;
     let fits = wanted.iter().filter(|it| {
-        // One that is left out takes no room from the smaller ones of other clusters.
+        // A skipped snapshot must not use up space that smaller snapshots of other clusters could
+        // have.
         let stays = it.rank == 0 || room >= bytes(it);
         if stays {
             room -= bytes(it);
@@ -100,7 +105,7 @@ async fn round(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
     let store = &server.snapshots;
     let (here, arriving, spare) = store.work(|disk| Ok((disk.list()?, disk.arriving(), disk.spare_bytes()?))).await?;
     let fitting = fitting(wanted, &here, spare);
-    // The state is read after the disk, so it knows every snapshot that has begun to arrive.
+    // Read the state after the disk, so that it includes every snapshot that has started to arrive.
     let (pending, now) = server.ledger.read(|state| {
         let pending = state.clusters.values().filter_map(|cluster| cluster.snapshots.pending.as_ref());
         (pending.map(|key| key.id.clone()).collect::<BTreeSet<_>>(), self::wanted(state, server.id))
@@ -120,9 +125,9 @@ async fn round(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
     outcome
 }
 
-/// Tells the fleet where it is wrong about this server's copies.
+/// Commits corrections to the state's record of which copies this server has.
 async fn tell(server: &Server) -> anyhow::Result<()> {
-    // The state is read before the disk, because a file is there before the state names it.
+    // Read the state before the disk, because a file exists before the state lists it.
     let mut copies: BTreeMap<String, bool> = server.ledger.read(|state| {
         let all = state.clusters.values().flat_map(|cluster| &cluster.snapshots.kept);
         all.map(|it| (it.key.id.clone(), !it.servers.contains(&server.id))).collect()
@@ -135,7 +140,7 @@ async fn tell(server: &Server) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Copies a snapshot from the first server that has a sound one.
+/// Copies a snapshot from the first server that has an intact copy.
 async fn fetch(server: &Server, snapshot: &Snapshot) -> anyhow::Result<()> {
     let mut outcome = Err(anyhow!("no other server has snapshot {}", snapshot.number));
     for holder in other_holders(server, snapshot) {
@@ -185,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn on_a_full_disk_older_snapshots_make_room_for_the_log_and_the_next_one_and_the_newest_stays() {
+    fn low_disk_space_evicts_older_snapshots_but_keeps_newest() {
         let (wanted, here) = ([0, 1, 2].map(mk_wanted), ["0", "1", "2"].map(str::to_owned).into());
         let kept = [20, 19, 0, -1_000].map(|spare| fitting(&wanted, &here, spare).len());
         assert_eq!(kept, [3, 2, 1, 1]);

@@ -1,4 +1,4 @@
-//! Takes the pieces of a snapshot from its control plane.
+//! Receives the chunks of an etcd snapshot from a control plane.
 
 use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
 use muster_trust::sealing::SealingPrivateKey;
@@ -9,31 +9,33 @@ use crate::{
     peers::backend::SignError,
 };
 
-/// A piece of an encrypted snapshot, as an agent has sent it.
+/// One chunk of an encrypted etcd snapshot, uploaded by an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPiece {
     /// The control plane that took the snapshot.
     pub node: NodeId,
-    /// Fingerprint of the identity key that it showed.
+    /// Fingerprint of the identity key that the node presented.
     pub key: Digest,
-    /// The id of the snapshot's key.
+    /// ID of the snapshot's key.
     pub id: String,
-    /// Bytes of all pieces before this one.
+    /// Byte offset of this chunk in the snapshot.
     pub offset: u64,
-    /// Bytes of all pieces together.
+    /// Total size of the snapshot, in bytes.
     pub total_bytes: u64,
-    /// The piece.
+    /// The chunk's encrypted bytes.
     pub data: Bytes,
-    /// The revision of etcd.
+    /// The etcd revision of the snapshot.
     pub revision: u64,
-    /// A rehearsed machine made it up.
+    /// Whether the snapshot is a fake one from a simulated machine.
     pub rehearsed: bool,
 }
 
-/// Writes one piece. With the last one the snapshot is on this disk and in the state.
+/// Writes one chunk of an etcd snapshot. After the last chunk, the snapshot is on this server's
+/// disk and recorded in the state.
 ///
 /// # Errors
-/// [`SignError`]: it is not asked for, has no room, is out of order, or does not decrypt.
+/// Returns a [`SignError`] if the snapshot was not requested, does not fit, arrives out of order,
+/// or cannot be decrypted.
 pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignError> {
     server.keys()?;
     let SnapshotPiece { node, key, id, offset, total_bytes: bytes, data, revision, rehearsed } = piece;
@@ -47,7 +49,7 @@ pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignEr
             .map(|_| cluster)
             .ok_or_else(|| muster_state::Refusal::not_found("key", key))
     };
-    // The server that told the machine may be ahead of this one.
+    // The server that sent the machine its instruction may be ahead of this one.
     if server.ledger.read(check).is_err() {
         server.ledger.confirm().await.map_err(|error| SignError::Unavailable(error.to_string()))?;
     }
@@ -58,7 +60,7 @@ pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignEr
     let written = store.work(move |disk| disk.append_verified(&name, (offset, bytes), &data.0, verifier)).await;
     let Some(whole) = written.map_err(unstored)? else { return Ok(()) };
     let sha256: Digest = whole.sha256;
-    // A rehearsed machine has no PKI.
+    // A simulated machine has no PKI.
     let verified = whole.verifier.as_ref().filter(|_| !rehearsed);
     let stale_pki = server.ledger.read(|state| Some(verified?.stale_pki(state.clusters.get(&cluster)?)));
     store.work(move |disk| disk.keep(whole)).await.map_err(unstored)?;
@@ -66,7 +68,7 @@ pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignEr
     Ok(server.ledger.propose(RecordSnapshot { node, id, content, server: server.id, ceiling_bytes }).await?)
 }
 
-/// Unseals the key of the cluster's pending snapshot `id`.
+/// Unseals the key of the cluster's pending snapshot `id`, and returns a verifier for it.
 fn verifier(server: &Server, cluster: &ClusterId, id: &str) -> Result<Verifier, SignError> {
     let pending = server.ledger.read(|state| state.clusters.get(cluster)?.snapshots.pending.clone());
     let (keys, sealed) = (server.keys()?, pending.ok_or(SignError::Moved)?.secret);

@@ -1,4 +1,4 @@
-//! Reads an encrypted snapshot piece by piece, from this server's disk or from another server.
+//! Reads an encrypted etcd snapshot in chunks, from this server's disk or from another server.
 
 use anyhow::{Context as _, bail, ensure};
 use muster_state::{Bytes, Digest, record::Snapshot};
@@ -10,21 +10,22 @@ use crate::{
     peers::backend::{SignError, SnapshotAsk},
 };
 
-/// How long another server may take for one piece.
+/// Timeout for reading one chunk from another server.
 const PIECE_WITHIN: Duration = Duration::from_secs(15);
 
-/// A snapshot that is being read.
+/// A chunked reader of an encrypted etcd snapshot.
 pub struct Source {
     server: Server,
     snapshot: Snapshot,
-    /// The server whose copy is read.
+    /// ID of the server whose copy is read.
     holder: u64,
     offset: u64,
     hash: Sha256,
 }
 
 impl Source {
-    /// The own copy if it is sound, or else that of a server that answers. `None` if there is none.
+    /// Opens the local copy if it is intact, or else the copy on a reachable server. Returns `None`
+    /// if there is neither.
     pub async fn open(server: &Server, snapshot: &Snapshot) -> Option<Self> {
         if is_sound_here(server, snapshot).await {
             return Some(Self::at(server, snapshot, server.id));
@@ -42,20 +43,21 @@ impl Source {
         Self { server: server.clone(), snapshot: snapshot.clone(), holder, offset: 0, hash: Sha256::new() }
     }
 
-    /// The size of the snapshot.
+    /// Returns the size of the encrypted snapshot, in bytes.
     pub const fn bytes(&self) -> u64 {
         self.snapshot.content.bytes
     }
 
-    /// Whether the last piece was read.
+    /// Checks whether the last chunk has been read.
     pub const fn is_over(&self) -> bool {
         self.offset >= self.bytes()
     }
 
-    /// The next piece. The last one is returned only if all had the SHA-256 that the state names.
+    /// Returns the next chunk. The last chunk is returned only if the whole snapshot matches the
+    /// SHA-256 recorded in the state.
     ///
     /// # Errors
-    /// If it can't be read, or the copy is damaged.
+    /// Returns an error if the copy cannot be read or is corrupt.
     pub async fn next_piece(&mut self) -> anyhow::Result<Vec<u8>> {
         let (number, holder) = (self.snapshot.number, self.holder);
         let piece = self.read().await.with_context(|| format!("reading snapshot {number} from server {holder}"))?;
@@ -78,12 +80,12 @@ impl Source {
     }
 }
 
-/// The other servers that have a copy.
+/// Returns the other servers that have a copy of `snapshot`.
 pub(super) fn other_holders(server: &Server, snapshot: &Snapshot) -> Vec<u64> {
     server.ledger.read(|state| state.holders(snapshot).filter(|id| *id != server.id).collect())
 }
 
-/// Reads the own copy. One that is damaged is deleted, so that it is fetched again.
+/// Checks whether the local copy is intact. A corrupt copy is deleted, so that it is fetched again.
 pub(super) async fn is_sound_here(server: &Server, snapshot: &Snapshot) -> bool {
     let (id, sha256) = (snapshot.key.id.clone(), snapshot.content.sha256);
     let look = server.snapshots.work(move |disk| {
@@ -96,10 +98,10 @@ pub(super) async fn is_sound_here(server: &Server, snapshot: &Snapshot) -> bool 
     look.await.unwrap_or_default()
 }
 
-/// A piece of the own copy, for server `from`.
+/// Reads one chunk of the local copy on behalf of server `from`.
 ///
 /// # Errors
-/// If that server keeps no snapshots, or the copy can't be read.
+/// Returns an error if `from` is not a snapshot keeper, or the copy cannot be read.
 pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Result<Bytes, SignError> {
     if !server.ledger.read(|state| state.snapshot_keepers().contains(&from)) {
         return Err(SignError::Request(format!("server {from} keeps no snapshots")));

@@ -1,5 +1,5 @@
-//! The snapshots of etcd on this server's disk: one encrypted file each, named by the id of its
-//! key. A file gets that name only when it is whole and durable.
+//! Stores etcd snapshots on this server's disk, one encrypted file each, named after its key ID. A
+//! file gets that name only once it is complete and durable.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,29 +19,29 @@ use tempfile::NamedTempFile;
 
 use super::verify::Verifier;
 
-/// Bytes that are read at once, and sent in one message.
+/// Size of a chunk that is read and sent in one message, in bytes.
 const PIECE_BYTES: usize = 256 * 1024;
-/// A file is synchronised after so many bytes. An fsync of the log on the same disk then never
+/// Number of bytes written between fsyncs. An fsync of the Raft log on the same disk then never
 /// waits for more than this.
 const SYNC_BYTES: u64 = 4 * 1024 * 1024;
 const MIB: u64 = 1024 * 1024;
-/// The start of the name of a file that is not whole.
+/// File name prefix of incomplete snapshots.
 const PARTIAL: &str = "partial-";
 
-/// Handle to the folder; cheap to clone.
+/// A handle to this server's etcd snapshot directory. Cheap to clone.
 #[derive(Clone)]
 pub struct Store(Arc<Disk>);
 
-/// The folder. Its methods block: see [`Store::work`].
+/// Blocking access to the etcd snapshot directory. In async code, use [`Store::work`].
 pub struct Disk {
     folder: PathBuf,
     ceiling_bytes: u64,
     keep_free_bytes: u64,
-    // Held for map operations only.
+    // Locked only for map operations.
     arriving: Mutex<BTreeMap<String, Arriving>>,
 }
 
-/// A snapshot of which some bytes have come. Its file goes when it is dropped.
+/// A partially received snapshot. Its file is deleted on drop.
 struct Arriving {
     file: NamedTempFile,
     hash: Sha256,
@@ -50,18 +50,18 @@ struct Arriving {
     verifier: Option<Verifier>,
 }
 
-/// A snapshot of which all bytes have come. Its file goes unless it is kept.
+/// A completely received snapshot. Its file is deleted on drop unless it is passed to `Disk::keep`.
 pub(super) struct Whole {
-    /// The SHA-256 of what has come.
+    /// SHA-256 of the received bytes.
     pub(super) sha256: Digest,
-    /// The verifier that has accepted all of it, if it had one.
+    /// The verifier that accepted all chunks, if one was given.
     pub(super) verifier: Option<Verifier>,
     id: String,
     file: NamedTempFile,
 }
 
 impl Store {
-    /// The store of a data directory. Its folder is made with the first snapshot.
+    /// Creates the store for `data_dir`. Its directory is created when the first snapshot arrives.
     #[must_use]
     pub fn new(data_dir: &Path, ceiling_mib: u32, keep_free_mib: u32) -> Self {
         let [ceiling_bytes, keep_free_bytes] = [ceiling_mib, keep_free_mib].map(|mib| u64::from(mib) * MIB);
@@ -69,19 +69,19 @@ impl Store {
         Self(Arc::new(Disk { folder, ceiling_bytes, keep_free_bytes, arriving: Mutex::default() }))
     }
 
-    /// The most bytes for all snapshots together.
+    /// Returns the maximum total size of all snapshots, in bytes.
     #[must_use]
     pub fn ceiling_bytes(&self) -> u64 {
         self.0.ceiling_bytes
     }
 
-    /// The folder, for a program in which nothing else runs.
+    /// Returns blocking access to the directory, for offline commands in which no other tasks run.
     #[must_use]
     pub fn disk(&self) -> &Disk {
         &self.0
     }
 
-    /// Works on the folder, on a thread that may block.
+    /// Runs `work` on the directory in a blocking thread.
     pub(super) async fn work<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Disk) -> io::Result<T> + Send + 'static,
@@ -92,10 +92,10 @@ impl Store {
 }
 
 impl Disk {
-    /// The file of a snapshot.
+    /// Returns the path of snapshot `id`.
     ///
     /// # Errors
-    /// If `id` is not the id of one.
+    /// Returns an error if `id` is not a valid snapshot ID.
     pub fn path(&self, id: &str) -> io::Result<PathBuf> {
         is_snapshot_id(id).then(|| self.folder.join(id)).ok_or_else(|| io::Error::other("that is no snapshot's id"))
     }
@@ -107,24 +107,24 @@ impl Disk {
         }
     }
 
-    /// The ids of the snapshots that are here.
+    /// Returns the IDs of the complete snapshots on this disk.
     pub(super) fn list(&self) -> io::Result<BTreeSet<String>> {
         Ok(self.names()?.into_iter().filter(|name| is_snapshot_id(name)).collect())
     }
 
-    /// The ids of the snapshots that are arriving.
+    /// Returns the IDs of the partially received snapshots.
     pub(super) fn arriving(&self) -> Vec<String> {
         self.arriving.lock().keys().cloned().collect()
     }
 
-    /// Deletes what an earlier run of the server left half written. Call it at the start.
+    /// Deletes the partial files left by an earlier run of the server. Call this at startup.
     pub fn clean(&self) {
         for name in self.names().unwrap_or_default().iter().filter(|name| name.starts_with(PARTIAL)) {
             drop(fs::remove_file(self.folder.join(name)));
         }
     }
 
-    /// Deletes a snapshot, and what has arrived of it.
+    /// Deletes a snapshot, whether complete or partial.
     pub(super) fn remove(&self, id: &str) -> io::Result<()> {
         let arriving = self.arriving.lock().remove(id);
         drop(arriving);
@@ -132,21 +132,22 @@ impl Disk {
         if path.exists() { files::remove(&path) } else { Ok(()) }
     }
 
-    /// The free bytes of the disk beyond those that are kept for the log; negative if even those
-    /// are not free.
+    /// Returns the free bytes on the disk minus the reserve for the Raft log. Negative if the
+    /// reserve itself is not free.
     pub(super) fn spare_bytes(&self) -> io::Result<i128> {
         let disk =
             rustix::fs::statvfs(if self.folder.exists() { &self.folder } else { files::folder_of(&self.folder) })?;
         Ok(i128::from(disk.f_bavail) * i128::from(disk.f_frsize) - i128::from(self.keep_free_bytes))
     }
 
-    /// Adds the piece at `offset` to a snapshot of `total_bytes`. Returns it with the last piece.
-    /// After an error, all that had arrived is gone.
+    /// Appends a chunk, where `position` is its offset and the snapshot's total size. Returns the
+    /// complete snapshot after the last chunk. On error, all received chunks are discarded.
     pub(super) fn append(&self, id: &str, position: (u64, u64), data: &[u8]) -> io::Result<Option<Whole>> {
         self.append_verified(id, position, data, None)
     }
 
-    /// Appends as [`Self::append`] does. A `verifier` given with the first piece checks all pieces.
+    /// Appends a chunk like [`Self::append`]. A `verifier` passed with the first chunk checks all
+    /// chunks.
     pub(super) fn append_verified(
         &self,
         id: &str,
@@ -168,7 +169,7 @@ impl Disk {
         if data.is_empty() || it.bytes > total_bytes {
             return Err(io::Error::other("the snapshot has another size than was announced"));
         }
-        // For each piece, because others write to this disk too.
+        // Check for every chunk, because other writers share this disk.
         if self.spare_bytes()? < i128::from(total_bytes - offset) {
             let why = format!("its disk has no room for {total_bytes} bytes beside snapshots.keep_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
@@ -189,17 +190,17 @@ impl Disk {
         Ok(None)
     }
 
-    /// Gives a whole snapshot its name.
+    /// Persists a completely received snapshot under its final name.
     pub(super) fn keep(&self, whole: Whole) -> io::Result<()> {
         let path = self.path(&whole.id)?;
         whole.file.persist(path).map_err(|error| error.error)?;
         files::sync_directory(&self.folder)
     }
 
-    /// Stores a snapshot that is known by its size and its SHA-256.
+    /// Stores a snapshot read from `from`, verifying its size and SHA-256.
     ///
     /// # Errors
-    /// If `from` has other bytes; those of the disk.
+    /// Returns an error if the size or digest does not match, or on any I/O error.
     pub fn put(&self, id: &str, (bytes, sha256): (u64, Digest), mut from: impl Read) -> io::Result<()> {
         let (mut buffer, mut offset) = (vec![0; PIECE_BYTES], 0);
         loop {
@@ -212,7 +213,7 @@ impl Disk {
         }
     }
 
-    /// The piece of a snapshot at `offset`; empty at its end.
+    /// Reads the chunk of a snapshot at `offset`. The chunk is empty at the end of the file.
     pub(super) fn read(&self, id: &str, offset: u64) -> io::Result<Vec<u8>> {
         let mut piece = vec![0; PIECE_BYTES];
         let length = File::open(self.path(id)?)?.read_at(&mut piece, offset)?;
@@ -220,10 +221,11 @@ impl Disk {
         Ok(piece)
     }
 
-    /// Whether the file of a snapshot has that SHA-256. One that the disk fails to read has not.
+    /// Checks whether the file of snapshot `id` has the digest `sha256`. A read that fails with
+    /// `EIO` counts as a mismatch.
     ///
     /// # Errors
-    /// If it is not here, or can't be opened now.
+    /// Returns any other I/O error, for example if the file does not exist.
     pub fn is_sound(&self, id: &str, sha256: Digest) -> io::Result<bool> {
         let (mut hash, mut offset) = (Sha256::new(), 0);
         loop {
@@ -245,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_of_etcd_is_stored_whole_and_in_order_or_leaves_nothing() {
+    fn failed_snapshot_write_leaves_no_file() {
         let (home, id) = (tempfile::tempdir().unwrap(), "a".repeat(64));
         let (store, sha256) = (Store::new(home.path(), 1, 0), Digest(Sha256::digest(b"abcd").into()));
         let disk = store.disk();

@@ -1,4 +1,4 @@
-//! Asks a control plane for a snapshot: each hour, or for an operator.
+//! Requests etcd snapshots from control planes, hourly or on demand.
 
 use std::time::Duration;
 
@@ -17,15 +17,14 @@ use crate::{
     operations::{OperationError, Server, sealed_secret::Secret},
 };
 
-/// How often the leader looks whether a snapshot is due, and an operator's call whether time has
-/// ended one.
+/// Interval between checks for snapshots that are due or have timed out.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
-/// So many are under way at most by the hour, however many clusters are due at once.
+/// Maximum number of concurrent hourly snapshots, however many clusters are due.
 const AT_ONCE: usize = 4;
-/// How long an operator's call waits for the second copy.
+/// Timeout for an on-demand snapshot to be replicated to a second server.
 const COPY_WITHIN: Duration = Duration::from_secs(30);
 
-/// On the leader, begins the snapshots that are due.
+/// Starts the hourly etcd snapshots that are due, while this server is the leader.
 pub async fn hourly(server: Server) {
     let lead = async |server: Server| {
         loop {
@@ -33,7 +32,7 @@ pub async fn hourly(server: Server) {
             let now_ms = server.ledger.now_ms();
             for (cluster, node) in server.ledger.read(|state| due(state, now_ms)) {
                 match begin(&server, &cluster, node).await {
-                    // The state had moved on, or another server leads.
+                    // The state has changed, or this server is no longer the leader.
                     Ok(_) | Err(OperationError::Propose(_) | OperationError::NotAVoter(_)) => {}
                     Err(err) => tracing::warn!(%cluster, err = %format!("{err:#}"), "no snapshot of etcd was begun"),
                 }
@@ -43,8 +42,8 @@ pub async fn hourly(server: Server) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
 }
 
-/// The clusters whose snapshots begin now, each with its control plane. Who was asked longest ago comes
-/// first.
+/// Returns the clusters whose snapshots should start now, each with the control plane that takes
+/// it. The least recently requested comes first.
 fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     let under_way = state.clusters.values().filter_map(|cluster| state.snapshot_under_way(cluster, now_ms)).count();
     let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();
@@ -53,10 +52,10 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     able.take(AT_ONCE.saturating_sub(under_way)).collect()
 }
 
-/// Asks that node for a snapshot. Returns the id of the snapshot's key.
+/// Requests an etcd snapshot from `node`, and returns the ID of the snapshot's key.
 ///
 /// # Errors
-/// If this server has no keys, or the command is refused.
+/// Returns an error if this server has no keys, or the command is refused.
 pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
     let private = SealingPrivateKey::generate().context("making the key of a snapshot")?;
     let id = hex::encode(private.public().as_bytes());
@@ -66,11 +65,11 @@ pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result
     Ok(id)
 }
 
-/// Has a snapshot taken now, after one that is under way. Returns it when it has enough copies, or
-/// the wait for them is over.
+/// Takes an etcd snapshot on demand, after any that is in progress. Returns once it has enough
+/// copies, or the wait for them times out.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] with the reason for which there is none.
+/// Returns [`OperationError::NotNow`] with the reason if no snapshot could be taken.
 pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, OperationError> {
     let not_now = |why: &str| OperationError::NotNow(format!("no snapshot was taken: {why}"));
     let id = loop {
@@ -98,8 +97,8 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
     timeout(COPY_WITHIN, copied).await.unwrap_or(Ok(stored))
 }
 
-/// Waits until `look` finds something in a cluster. Its last argument is the time in milliseconds,
-/// at most [`LOOK_EVERY`] old.
+/// Waits until `look` returns `Some` for a cluster. Its last argument is the current time in
+/// milliseconds, at most [`LOOK_EVERY`] old.
 async fn until<T>(
     server: &Server,
     id: &ClusterId,

@@ -1,5 +1,5 @@
-//! Decrypts a snapshot in memory while it arrives, so that one that could not be exported is
-//! refused before it displaces a good one.
+//! Test-decrypts an etcd snapshot in memory as it arrives, so that an unusable snapshot is rejected
+//! before it displaces a good one.
 
 use std::io;
 
@@ -12,13 +12,14 @@ use muster_trust::{
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
-/// The size of the SHA-256 that etcd appends to its database.
+/// Size in bytes of the SHA-256 checksum that etcd appends to its database.
 const CHECKSUM_BYTES: usize = 32;
 
-/// The test decryption of one snapshot.
+/// The state of one snapshot's test decryption.
 pub(super) struct Verifier {
     decryptor: Decryptor,
-    /// From the preamble, once that has arrived.
+    /// Digests of the control plane's public keys, from the preamble. `None` until that has
+    /// arrived.
     key_digests: Option<Vec<[u8; 32]>>,
     hash: Sha256,
     /// The last bytes so far, which are not hashed yet because they may be the checksum.
@@ -30,7 +31,7 @@ impl Verifier {
         Self { decryptor: Decryptor::new(key), key_digests: None, hash: Sha256::new(), tail: Zeroizing::default() }
     }
 
-    /// Decrypts the next piece. After the last one, checks the database against etcd's checksum.
+    /// Decrypts the next chunk. After the last one, verifies the database against etcd's checksum.
     pub(super) fn push(&mut self, encrypted: &[u8], is_last: bool) -> io::Result<()> {
         let plain = self.decryptor.push(encrypted, is_last).map_err(io::Error::other)?;
         let mut database = plain.as_slice();
@@ -48,8 +49,8 @@ impl Verifier {
         Ok(())
     }
 
-    /// Returns the names of the cluster's stored PKI files whose public keys are not those that the
-    /// control plane had.
+    /// Returns the names of the cluster's stored PKI files whose public keys differ from those on
+    /// the control plane.
     pub(super) fn stale_pki(&self, cluster: &Cluster) -> Vec<String> {
         let stored = |name: &str| match name {
             SA_PUB => cluster.service_account_public.as_str(),

@@ -1,4 +1,4 @@
-//! What keeps an upgrade from beginning. Each sentence says what helps.
+//! Finds the blockers that prevent an upgrade from starting. Each message includes the fix.
 
 use muster_cluster::{
     claim,
@@ -13,7 +13,7 @@ use muster_state::{
 
 use super::{Inputs, listed, version_of};
 
-/// How many minor versions a kubelet may be older than an API server.
+/// Maximum number of minor versions by which a kubelet may be older than an API server.
 const KUBELET_SKEW: u32 = 3;
 
 pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
@@ -70,7 +70,7 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
         named(&has_failed).map(|names| format!("a reboot has failed on {names}: `muster node retry` or `uncordon`")),
     );
     for node in inputs.control_planes() {
-        // Joins and other jobs end by themselves, and the upgrade waits for them.
+        // Joins and other jobs finish on their own, and the upgrade waits for them.
         let why = match inputs.state.hindrance(node, JobKind::UpgradeControlPlane, false) {
             Some(Hindrance::Down(name, why)) => format!("control plane {name} is down ({why}): mend or remove it"),
             Some(Hindrance::Unable(name, why)) if inputs.control_planes().count() == 1 => {
@@ -101,7 +101,7 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     }
     all.extend(survey.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
     for kubelets in &survey.kubelets {
-        // Muster's own machines with a disk take every version on the way.
+        // Managed machines with a disk are upgraded through every intermediate version.
         let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.boots_its_version() && it.label() == *name);
         let stays = kubelets.nodes.iter().any(|name| !inputs.knows(name) || is_diskless(name));
         let version = if stays { &last.version } else { &first.version };

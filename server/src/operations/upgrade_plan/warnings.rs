@@ -1,4 +1,4 @@
-//! What an operator should know before an upgrade, though it can begin.
+//! Finds warnings to show before an upgrade. They do not block it.
 
 use muster_cluster::{
     claim,
@@ -43,7 +43,8 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     all
 }
 
-/// How often the API is away, if no other control plane can serve it meanwhile.
+/// Returns a warning about API downtime, if no other control plane can serve the API during the
+/// upgrade.
 fn api_away(inputs: &Inputs<'_>) -> Option<String> {
     let (planes, releases) = (inputs.control_planes().count(), &inputs.asked.releases);
     let why = match planes {
@@ -52,7 +53,8 @@ fn api_away(inputs: &Inputs<'_>) -> Option<String> {
         _ => return None,
     };
     let has_step = matches!(inputs.etcd_verdict(&releases.last()?.version), Some(EtcdVerdict::Old(_)));
-    // For its static Pods, and for its kubelet, which restarts them.
+    // Each release restarts a control plane twice: for its static Pods, and for its kubelet, which
+    // restarts them.
     let times = planes * (2 * releases.len() + usize::from(has_step));
     Some(format!("{why} the API is away {times} times, for 10 to 60 s each; Pods go on running"))
 }

@@ -36,14 +36,14 @@ fn append() -> AppendEntriesRequest<TypeConfig<TestMachine>> {
     AppendEntriesRequest { vote: vote(3), prev_log_id, entries: entries(), leader_commit }
 }
 
-/// Its text never changes while servers of two releases speak to each other.
+/// Asserts that `value` round-trips through exactly `text`, which must stay stable across releases.
 fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T, text: &str) {
     assert_eq!(serde_json::to_string(value).unwrap(), text);
     assert_eq!(&serde_json::from_str::<T>(text).unwrap(), value);
 }
 
 #[test]
-fn questions_are_written_as_they_always_were() {
+fn request_encoding_is_stable() {
     let start = Start { generation: 3, number: 7 };
     let (append, _) = render_append(&append());
     let ballot = r#"{"leader_id":{"term":3,"voted_for":1},"committed":true}"#;
@@ -70,7 +70,7 @@ fn questions_are_written_as_they_always_were() {
 }
 
 #[test]
-fn answers_are_written_as_they_always_were() {
+fn response_encoding_is_stable() {
     frozen(&AppendEntriesResponse::<ServerId>::Success, r#""Success""#);
     frozen(&AppendEntriesResponse::<ServerId>::PartialSuccess(None), r#"{"PartialSuccess":null}"#);
     frozen(
@@ -98,7 +98,7 @@ fn answers_are_written_as_they_always_were() {
 }
 
 #[test]
-fn entries_of_every_kind_arrive_as_they_were_sent_and_are_not_printed() {
+fn entries_round_trip_and_are_hidden_from_debug_output() {
     let (ask, attachments) = render_append(&append());
     let question = ask.question(Envelope::default(), attachments);
     assert!(!format!("{question:?}").contains("secret"));
@@ -110,7 +110,7 @@ fn entries_of_every_kind_arrive_as_they_were_sent_and_are_not_printed() {
 }
 
 #[test]
-fn entries_whose_term_goes_back_or_that_are_not_known_are_refused_without_being_quoted() {
+fn invalid_entries_are_rejected_without_quoting_them() {
     let (_, mut stored) = render_append(&append());
     let refused = |previous, stored: &[Vec<u8>]| {
         parse_entries::<TestMachine>(previous, stored).map(drop).unwrap_err().to_string()
@@ -122,7 +122,7 @@ fn entries_whose_term_goes_back_or_that_are_not_known_are_refused_without_being_
 }
 
 #[test]
-fn a_piece_of_a_snapshot_arrives_whole_or_is_refused() {
+fn corrupt_snapshot_chunk_is_rejected() {
     let membership = StoredMembership::new(Some(log_id(1, 2)), Membership::new(vec![BTreeSet::from([1])], None));
     let meta = codec::snapshot_meta(Some(log_id(3, 40)), membership);
     let data = b"a state".to_vec();
@@ -150,7 +150,7 @@ fn a_piece_of_a_snapshot_arrives_whole_or_is_refused() {
 }
 
 #[test]
-fn a_proposal_arrives_as_it_was_sent_or_is_refused_without_being_quoted() {
+fn proposal_round_trips_and_errors_do_not_quote_it() {
     let id = ProposalId { server: 3, generation: 2, sequence: 9, first_pending: 7 };
     let mut sent = codec::render_proposal(&mk_proposal(id, &["a secret", "another"]));
     let arrived = parse_proposal::<TestMachine>(&[sent.clone()]).unwrap();

@@ -15,8 +15,8 @@ use crate::peers::logs::{LogAsk, LogPart, WAIT_MAX};
 use crate::peers::start_check::{Announcement, Start, StartAnswer};
 use crate::web::metrics::PeerCall;
 
-/// Timeout for confirming a start. A running process answers in milliseconds, and another server's
-/// start waits for this.
+/// Timeout for confirming a start. A running process responds in milliseconds, and another server's
+/// startup waits for this.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
 /// Extra time for a log request, beyond the time that it may wait for lines.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
@@ -24,12 +24,12 @@ const LOG_WITHIN: Duration = Duration::from_secs(2);
 /// Timeout for reading audit records: a few hundred KiB from disk.
 const AUDIT_WITHIN: Duration = Duration::from_secs(5);
 
-/// All these methods fail with [`TransportError`] if there is no response. An inner error is the
-/// other server's response.
+/// All these methods fail with [`TransportError`] if there is no response. An inner error comes
+/// from the other server.
 #[expect(clippy::missing_errors_doc, reason = "said once for all")]
 impl Client {
-    /// Announces this server's start. The response says whether it may take part, and if so, the
-    /// addresses of other members.
+    /// Announces this server's start. The response indicates whether it may take part in Raft, and
+    /// if so, lists the addresses of other members.
     pub async fn announce_start(
         &self,
         to: ServerId,
@@ -40,14 +40,15 @@ impl Client {
         self.ask((to, peer, within), &Ask::AnnounceStart(*announcement), Vec::new()).await
     }
 
-    /// Whether the server that answered an announcement there showed a voter's certificate.
+    /// Returns whether the server that received the announcement at address `at` presented a
+    /// voter's certificate.
     #[must_use]
     pub fn has_announced_to_voter(&self, to: ServerId, at: &Peer) -> bool {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks whether the process running as server `to` at `peer` is this start. `place` is this
-    /// start's peer address.
+    /// Asks whether the process running as server `to` at `peer` has the start id `start` and the
+    /// peer address `place`.
     pub async fn confirm_start(
         &self,
         to: ServerId,
@@ -57,8 +58,8 @@ impl Client {
         self.ask((to, peer, CONFIRM_WITHIN), &Ask::ConfirmStart(start, place.clone()), Vec::new()).await
     }
 
-    /// Returns the id of the fleet's server at a configured address, or a message if none answers
-    /// there.
+    /// Returns the id of the fleet server at a configured address, or an error message if none
+    /// responds there.
     pub async fn identify(&self, peer: &Peer) -> Result<ServerId, String> {
         let credentials = self.credentials().ok_or("this server has no certificate yet")?;
         dial::identify(peer, &credentials).await
@@ -75,19 +76,20 @@ impl Client {
         self.ask((to, peer, within), &Ask::Member(MemberAsk::Snapshot(ask)), Vec::new()).await
     }
 
-    /// Asks for lines that another server keeps. Takes as long as the question lets it wait.
+    /// Reads agent log lines stored on another server. May wait for new lines for as long as the
+    /// request allows.
     pub async fn read_log(&self, to: ServerId, peer: &Peer, ask: &LogAsk) -> Result<LogPart, TransportError> {
         let within = ask.wait.min(WAIT_MAX) + LOG_WITHIN;
         self.ask((to, peer, within), &Ask::Member(MemberAsk::ReadLog(ask.clone())), Vec::new()).await
     }
 
-    /// Asks for records of the audit log after that one.
+    /// Reads the audit records with sequence numbers above `after`.
     pub async fn read_audit(&self, to: ServerId, peer: &Peer, after: u64) -> Result<Vec<AuditRecord>, TransportError> {
         self.ask((to, peer, AUDIT_WITHIN), &Ask::Member(MemberAsk::ReadAudit(after)), Vec::new()).await
     }
 
-    /// Asks the leader for the group's progress. If `to` does not lead, the inner error is the
-    /// leader that it knows.
+    /// Asks the leader for the members' replication status. If `to` is not the leader, the inner
+    /// error holds the leader's id, if known.
     pub async fn progress(
         &self,
         to: ServerId,
@@ -97,7 +99,8 @@ impl Client {
         self.ask((to, peer, within), &Ask::Member(MemberAsk::Progress), Vec::new()).await
     }
 
-    /// Asks a leader to step down for server `next`. Without an answer it may have happened.
+    /// Asks the leader to transfer leadership to server `next`. Without a response, the transfer
+    /// may still have happened.
     pub async fn hand_over(
         &self,
         to: ServerId,

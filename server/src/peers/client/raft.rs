@@ -1,4 +1,4 @@
-//! What consensus sends.
+//! The peer client's implementation of the Raft [`Transport`].
 
 use std::time::Duration;
 
@@ -120,8 +120,8 @@ impl<M: Machine> Transport<M> for Client {
 }
 
 impl Client {
-    /// Whether the server that answered this call presented a voter's certificate. If not, the
-    /// connection is dropped, so that the next one sees a new certificate if there is one.
+    /// Returns whether the server that responded to this call presented a voter's certificate. If
+    /// not, drops the connection, so that the next one sees a new certificate if there is one.
     fn is_to_voter(&self, (to, peer): (ServerId, &Peer), call: PeerCall) -> bool {
         let key = (to, lane(call), self.inner.addresses.of(to, peer).address);
         let is_to_voter = self.is_connection_to_voter(&key);
@@ -137,13 +137,14 @@ impl Client {
     }
 }
 
-/// A server that does not know the pre-vote must not prevent an election. Its real vote decides.
+/// Treats a pre-vote as granted by a server that does not support it, so that it cannot prevent an
+/// election. Its real vote decides.
 fn grant_if_unknown(error: TransportError) -> Result<PreVote, TransportError> {
     if error == TransportError::Refused(Malformed::unknown().to_string()) { Ok(PreVote::Granted) } else { Err(error) }
 }
 
-/// How many of the first entries fit one message; at least one, which may be as large as an entry
-/// can be.
+/// Returns how many of the first entries fit in one message. The result is at least 1, even for an
+/// entry of the maximum size.
 fn fitting<M: Machine>(rpc: &Append<M>) -> usize {
     let mut bytes = 0;
     let fits = |entry: &&muster_consensus::types::Entry<M>| {
@@ -161,8 +162,8 @@ mod tests {
     use crate::peers::client::refusal;
 
     #[test]
-    fn a_server_that_does_not_know_the_pre_vote_grants_it_and_one_that_refuses_it_does_not() {
-        // What releases without the pre-vote answer.
+    fn unsupported_pre_vote_counts_as_granted() {
+        // The response of releases without pre-vote.
         let unknown = Status::invalid_argument("the question of a peer's message is not one this program knows");
         assert_eq!(grant_if_unknown(refusal(&unknown)), Ok(PreVote::Granted));
         assert!(grant_if_unknown(refusal(&Status::permission_denied("server 2 does not vote in this group"))).is_err());

@@ -1,4 +1,4 @@
-//! Announces a start to all peers.
+//! Announces this server's start to all peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,33 +14,33 @@ use super::{Announcement, Refused, Start, StartAnswer};
 use crate::peers::client::Client;
 use crate::peers::raft_access::RaftAccess;
 
-/// Timeout for one peer's answer. The peer may first have to check whether another process runs as
-/// this server.
+/// Timeout for one peer's response. The peer may first have to check whether another process runs
+/// as this server.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// Pause before asking a silent peer again. It limits how long a returning server waits to hear
-/// from those that started earlier.
+/// Pause before retrying an unresponsive peer. It limits how long a returning server waits to hear
+/// from the servers that started earlier.
 const PAUSE: Duration = Duration::from_millis(300);
-/// How long the other peers may still object once enough have accepted. A running peer answers
-/// within milliseconds.
+/// How long the other peers may still reject the start once enough have accepted it. A running peer
+/// responds within milliseconds.
 const OBJECTIONS_WITHIN: Duration = Duration::from_millis(500);
-/// How often a server logs that it is still waiting for an answer.
+/// How often a server logs that it is still waiting for a response.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
-/// Announces this start to each peer until it has answered, and allows Raft's messages with those
-/// that accept it.
+/// Announces this server's start to each peer until it responds, and enables Raft messages with the
+/// peers that accept it.
 pub struct Announcer<M: Machine> {
     context: Context<M>,
-    /// The group, as the log had it at the start.
+    /// The members according to the log at startup.
     members: BTreeMap<ServerId, Member>,
     /// The peers for which a task was started.
     asked: BTreeSet<ServerId>,
-    /// The tasks; each ends with its answer.
+    /// The announcement tasks. Each ends with a peer's response.
     answers: JoinSet<Result<AnnouncementOutcome, StartError>>,
     /// Tasks that identify the servers at the configured addresses. They are aborted on drop.
     searches: JoinSet<()>,
 }
 
-/// What each announcement needs. Cheap to clone.
+/// The shared inputs of the announcement tasks. Cheap to clone.
 struct Context<M: Machine> {
     id: ServerId,
     start: Start,
@@ -48,26 +48,26 @@ struct Context<M: Machine> {
     client: Client,
     access: RaftAccess,
     consensus: PeerHandle<M>,
-    /// Why peers were not reached, the last time that each was tried. Held for a map operation.
+    /// The latest error for each peer that was not reached. Locked only for a map operation.
     failures: Arc<Mutex<BTreeMap<ServerId, String>>>,
 }
 
 /// The result of an announcement task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AnnouncementOutcome {
-    /// That peer accepts this start, or has left the group.
+    /// The peer accepted this server's start, or has left the group.
     Accepted(ServerId),
     /// No other process was found running as this server.
     Alone,
 }
 
-/// Why a server does not get to take part.
+/// An error that prevents a starting server from taking part in Raft.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A peer said so: this server must stop.
+    /// A peer rejected the start; this server must stop.
     #[error(transparent)]
     Refused(#[from] Refused),
-    /// Consensus has stopped meanwhile.
+    /// Consensus stopped during the announcement.
     #[error(transparent)]
     Stopped(#[from] ReadError),
 }
@@ -75,7 +75,7 @@ pub enum StartError {
 impl<M: Machine> Announcer<M> {
     /// Prepares the announcement to all members in this server's log. `id` and `place` are this
     /// server's id and peer address. No Raft message is exchanged with a member until it has
-    /// answered.
+    /// responded.
     #[must_use]
     pub fn new(
         client: Client,
@@ -90,20 +90,20 @@ impl<M: Machine> Announcer<M> {
         Self { context, members, asked, answers, searches }
     }
 
-    /// Looks for other servers at these addresses, too: all may have moved at once.
+    /// Also searches for other servers at these addresses, in case all servers have moved at once.
     pub fn search(&mut self, places: impl IntoIterator<Item = Peer>) {
         for place in places {
             self.searches.spawn(self.context.clone().search(place));
         }
     }
 
-    /// Waits until one other voter has accepted this start, then allows Raft messages. Without
-    /// another voter there would be no majority anyway. A sole voter needs nobody's acceptance. In
-    /// both cases, running peers get a moment to object. Do not propose anything before this
-    /// returns.
+    /// Waits until one other voter has accepted this server's start, then enables Raft messages.
+    /// Without another voter there would be no quorum anyway. A sole voter needs no acceptance. In
+    /// both cases, running peers get a moment to reject the start. Do not propose anything before
+    /// this returns.
     ///
     /// # Errors
-    /// [`StartError`].
+    /// Returns a [`StartError`] if a peer rejects the start or consensus stops.
     pub async fn until_accepted(&mut self) -> Result<(), StartError> {
         if let Some(own) = self.members.get(&self.context.id) {
             self.answers.spawn(self.context.clone().alone(own.peer.clone()));
@@ -144,10 +144,10 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Ends when each peer has answered, or left the group; run it beside the server.
+    /// Waits until every peer has responded or left the group. Run it concurrently with the server.
     ///
     /// # Errors
-    /// [`StartError`].
+    /// Returns a [`StartError`] if a peer rejects the start or consensus stops.
     pub async fn until_answered(mut self) -> Result<(), StartError> {
         while let Some(answered) = self.answers.join_next().await {
             answer(answered)?;
@@ -155,7 +155,7 @@ impl<M: Machine> Announcer<M> {
         Ok(())
     }
 
-    /// Has a task ask each peer that none has asked yet.
+    /// Spawns an announcement task for each unconfirmed peer that has none yet.
     fn ask_all(&mut self) {
         for id in self.context.access.unconfirmed() {
             if self.asked.insert(id) {
@@ -164,8 +164,8 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Whether the peer may be a voter. One that is not in this server's log joined later, and may
-    /// be.
+    /// Returns whether the peer may be a voter. A peer that is not in this server's log joined
+    /// later, so it may be one.
     fn may_vote(&self, id: ServerId) -> bool {
         self.members.get(&id).is_none_or(|member| member.voter)
     }
@@ -204,7 +204,7 @@ impl<M: Machine> Clone for Context<M> {
 }
 
 impl<M: Machine> Context<M> {
-    /// Asks one peer until it accepts this start or has left the group.
+    /// Announces to one peer until it accepts the start or has left the group.
     async fn until_accepted(self, id: ServerId) -> Result<AnnouncementOutcome, StartError> {
         let was_member = self.logged(id).is_some();
         loop {
@@ -218,7 +218,8 @@ impl<M: Machine> Context<M> {
         }
     }
 
-    /// Announces this start to a peer at each address where it may be, until it answers.
+    /// Announces the start to a peer at each of its possible addresses, and returns whether it
+    /// accepted.
     async fn is_accepted_by(&self, id: ServerId, logged: Option<&Peer>) -> Result<bool, StartError> {
         let addresses = self.client.addresses();
         for place in addresses.to_try(id, logged) {
@@ -248,15 +249,16 @@ impl<M: Machine> Context<M> {
         Ok(false)
     }
 
-    /// Checks whether a refusal from that peer stops this server. A learner's counts only if there
-    /// are no other voters, so that a compromised learner cannot keep voters from starting.
+    /// Checks whether a rejection from the peer stops this server. A learner's rejection counts
+    /// only if there are no other voters, so that a compromised learner cannot keep voters from
+    /// starting.
     fn must_obey(&self, id: ServerId, at: &Peer) -> bool {
         !self.consensus.others_vote() || self.client.has_announced_to_voter(id, at)
     }
 
     async fn announcement(&self) -> Result<Announcement, StartError> {
         let (last_index, vote) = self.consensus.promised().await?;
-        // Nothing is proposed before Raft's messages are allowed.
+        // Nothing is proposed before Raft messages are enabled.
         let fresh = !self.access.is_allowed();
         Ok(Announcement { start: self.start, fresh, last_index, vote: Some(vote), knows: version::newest() })
     }

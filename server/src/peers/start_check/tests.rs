@@ -14,7 +14,7 @@ fn announcement(generation: u64, last_index: u64, vote: Vote) -> Announcement {
     Announcement { start, fresh: true, last_index: Some(last_index), vote: Some(vote), knows: Version(5) }
 }
 
-/// Server 2 acknowledged entry 40 to server 1, the leader of term 3.
+/// Returns a history in which server 2 acknowledged entry 40 to server 1, the leader of term 3.
 fn mk_memory() -> Memory {
     let memory = Memory::default();
     memory.acknowledged(2, vote(3, 1, true), Some(40));
@@ -22,7 +22,7 @@ fn mk_memory() -> Memory {
 }
 
 #[test]
-fn a_server_that_has_what_it_acknowledged_is_accepted() {
+fn server_with_all_acknowledged_entries_is_accepted() {
     let memory = mk_memory();
     for last in [40, 41] {
         assert_eq!(memory.judged(2, &announcement(1, last, vote(3, 1, true)), MEMBER), StartAnswer::Accepted, "{last}");
@@ -32,7 +32,7 @@ fn a_server_that_has_what_it_acknowledged_is_accepted() {
 }
 
 #[test]
-fn a_program_from_before_the_upgrade_is_told_what_to_install() {
+fn outdated_binary_is_rejected_with_upgrade_advice() {
     let upgraded = ServerInfo { state_version: Version(6), ..MEMBER };
     let back = announcement(1, 41, vote(3, 1, true));
     let StartAnswer::Refused(refused) = mk_memory().judged(2, &back, upgraded) else { panic!("it was accepted") };
@@ -42,7 +42,7 @@ fn a_program_from_before_the_upgrade_is_told_what_to_install() {
 }
 
 #[test]
-fn a_log_that_went_back_is_noticed() {
+fn rolled_back_log_is_detected() {
     let memory = mk_memory();
     let refused = memory.judged(2, &announcement(1, 12, vote(3, 1, true)), MEMBER);
     assert_eq!(refused, StartAnswer::Refused(Refused::LostLog { ends_at: 12, acknowledged: 40 }));
@@ -55,18 +55,18 @@ fn a_log_that_went_back_is_noticed() {
 }
 
 #[test]
-fn what_a_later_leader_cut_off_is_no_loss() {
+fn truncation_by_later_leader_is_not_data_loss() {
     let memory = mk_memory();
     let cut = announcement(1, 38, vote(4, 3, true));
     assert_eq!(memory.judged(2, &cut, MEMBER), StartAnswer::Accepted);
-    // What it acknowledged to that leader counts from then on.
+    // From here on, the acknowledgement to the later leader applies.
     memory.acknowledged(2, vote(4, 3, true), Some(39));
     let lost = Refused::LostLog { ends_at: 38, acknowledged: 39 };
     assert_eq!(memory.judged(2, &cut, MEMBER), StartAnswer::Refused(lost));
 }
 
 #[test]
-fn a_vote_that_went_back_or_was_given_twice_is_noticed() {
+fn lost_or_duplicate_vote_is_detected() {
     let memory = Memory::default();
     memory.voted(2, vote(5, 1, false));
     for (now, term) in [(Some(vote(4, 1, true)), 4), (Some(vote(5, 3, false)), 5), (None, 0)] {
@@ -83,7 +83,7 @@ fn a_vote_that_went_back_or_was_given_twice_is_noticed() {
 }
 
 #[test]
-fn a_copy_of_a_data_directory_is_noticed_by_its_count_of_starts() {
+fn copied_data_directory_is_detected_by_generation() {
     let memory = Memory::default();
     let of = |generation: u64, number: u64, fresh: bool| Announcement {
         start: Start { generation, number },
@@ -103,7 +103,7 @@ fn a_copy_of_a_data_directory_is_noticed_by_its_count_of_starts() {
 }
 
 #[test]
-fn a_removed_server_is_told_so_and_one_that_is_newer_than_the_state_is_accepted() {
+fn removed_server_is_rejected_and_unknown_server_accepted() {
     let memory = Memory::default();
     let hello = announcement(1, 1, vote(1, 1, true));
     let removed = ServerInfo { removed: true, ..MEMBER };
@@ -112,7 +112,7 @@ fn a_removed_server_is_told_so_and_one_that_is_newer_than_the_state_is_accepted(
 }
 
 #[test]
-fn a_process_whose_place_another_one_took_is_not_heard_any_more() {
+fn replaced_process_is_ignored() {
     let memory = Memory::default();
     let (first, copy) = (Start { generation: 4, number: 1 }, Start { generation: 5, number: 2 });
     assert!(memory.hears(2, first) && memory.hears(2, first) && memory.knows(2, first));

@@ -1,4 +1,4 @@
-//! One connection after the other to the same server.
+//! Tests of replacing and dropping connections to a server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +17,8 @@ use crate::clock::now_ms;
 use crate::peers::connection::Connection;
 use crate::peers::dial::{Credentials, Target};
 
-/// A way to `server` that takes the first connection through at once, and others once `open` says
-/// so.
+/// Starts a TCP proxy to `server` that forwards the first connection immediately, and later ones
+/// once `open` is true.
 async fn mk_way(server: Peer, mut open: watch::Receiver<bool>) -> Peer {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();
@@ -33,7 +33,7 @@ async fn mk_way(server: Peer, mut open: watch::Receiver<bool>) -> Peer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_connection_carries_on_until_the_next_one_stands() {
+async fn old_connection_is_used_until_replacement_is_ready() {
     let mut fleet = Fleet::new();
     let server = fleet.start(1).await;
     let (open, opens) = watch::channel(false);
@@ -41,7 +41,7 @@ async fn an_old_connection_carries_on_until_the_next_one_stands() {
     let connection = Connection::new(Target { id: 1, peer, credentials: Arc::new(fleet.credentials(2)) });
     let first = connection.up().await.unwrap().since;
     connection.grow_old();
-    // Twice: the attempt that has begun holds up nobody either.
+    // Check twice: a replacement attempt in progress must not block callers either.
     for _ in 0..2 {
         let up = tokio::time::timeout(Duration::from_millis(500), connection.up()).await;
         assert_eq!(up.expect("it waits for the next connection").unwrap().since, first);
@@ -55,7 +55,7 @@ async fn an_old_connection_carries_on_until_the_next_one_stands() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_to_a_server_is_given_up_when_its_root_is_no_longer_trusted() {
+async fn connection_closes_when_root_ca_is_no_longer_trusted() {
     let mut fleet = Fleet::new();
     let server = fleet.start(1).await;
     let (anchors, (signal, reverify)) = (CurrentAnchors::new(fleet.pki.anchors().unwrap()), watch::channel(()));
@@ -72,7 +72,7 @@ async fn a_connection_to_a_server_is_given_up_when_its_root_is_no_longer_trusted
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_with_a_valid_certificate_for_another_key_than_the_recorded_one_is_not_called() {
+async fn certificate_with_unrecorded_key_is_rejected() {
     let mut fleet = Fleet::new();
     let (server, anchors) = (fleet.start(1).await, fleet.pki.anchors().unwrap());
     let recorded = fleet.credentials(1).identity.peer().spki_fingerprint;
@@ -84,7 +84,7 @@ async fn a_server_with_a_valid_certificate_for_another_key_than_the_recorded_one
 }
 
 #[tokio::test]
-async fn a_chain_is_refused_for_its_root_and_not_for_its_dates_and_only_after_a_signal() {
+async fn reverification_checks_root_ca_but_not_expiry() {
     let (fleet, (signal, reverify)) = (Fleet::new(), watch::channel(()));
     let credentials = Credentials { reverify, ..fleet.credentials(1) };
     let is_refused = |pki: &FleetPki, days_ahead: u64| {

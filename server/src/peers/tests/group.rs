@@ -1,4 +1,4 @@
-//! A group of servers on loopback.
+//! A test Raft group on the loopback interface.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -45,8 +45,8 @@ pub(super) struct Member {
     serving: JoinHandle<()>,
 }
 
-/// What a server is told of servers by Raft alone; everybody was approved. It has no keys and
-/// answers every question for them with a no.
+/// A test backend that uses only the Raft membership and treats every server as approved. It has no
+/// keys and rejects every request that needs them.
 struct Members {
     consensus: Consensus<TestMachine>,
     removed: BTreeSet<ServerId>,
@@ -92,13 +92,13 @@ fn may_forward(_: ServerId, votes: bool, command: &Write) -> bool {
 }
 
 impl Member {
-    /// Ends it in order and frees its directory.
+    /// Shuts the server down gracefully and waits until its directory is unlocked.
     pub(super) async fn stop(self) {
         self.stop.cancel();
         self.consensus.shutdown().await;
         let _ = self.serving.await;
-        // On a machine without breath the shutdown does not wait for the last writes, and the
-        // directory is about to be removed.
+        // On an overloaded machine the shutdown times out before the last writes, and the directory
+        // is about to be removed.
         until("the end of the last write", || DataDirectory::open(&self.directory).ok()).await;
     }
 
@@ -110,13 +110,13 @@ impl Member {
         self.consensus.propose(Write::new(text), LONG).await.unwrap()
     }
 
-    /// Announces its start to the members that its log knows.
+    /// Creates an announcer for the members in this server's log.
     pub(super) fn announcer(&self) -> Announcer<TestMachine> {
         let (client, access, consensus) = (self.client.clone(), self.access.clone(), self.consensus.peer());
         Announcer::new(client, access, consensus, (self.id, self.start, self.peer.clone()))
     }
 
-    /// The same at an access of its own, as if the server had only started.
+    /// Creates an announcer with a new `RaftAccess`, as if the server had just started.
     pub(super) fn announcer_anew(&self) -> (RaftAccess, Announcer<TestMachine>) {
         let (access, consensus) = (RaftAccess::default(), self.consensus.peer());
         let announcer =
@@ -129,12 +129,12 @@ impl Member {
     }
 }
 
-/// The start of a server that is its so-and-so-many-th.
+/// Returns a deterministic start id for the given generation of server `id`.
 pub(super) fn mk_start(id: ServerId, generation: u64) -> Start {
     Start { generation, number: 1_000 * id + generation }
 }
 
-/// A fleet, and where its servers keep their data.
+/// A test fleet: its PKI and its servers' data directories.
 pub(super) struct Fleet {
     pub(super) pki: FleetPki,
     home: TempDir,
@@ -145,7 +145,7 @@ pub(super) struct Fleet {
     pub(super) snapshot_every: u64,
     /// Servers that are not certified as voters.
     pub(super) learners: BTreeSet<ServerId>,
-    /// Servers that were removed, as those that start from now on know.
+    /// The servers that newly started servers treat as removed.
     pub(super) removed: BTreeSet<ServerId>,
 }
 
@@ -165,7 +165,7 @@ impl Fleet {
         self.copies.get(&id).cloned().unwrap_or_else(|| self.home.path().join(id.to_string()))
     }
 
-    /// Those of a server in its latest start.
+    /// Returns the credentials for the latest start of server `id`.
     pub(super) fn credentials(&self, id: ServerId) -> Credentials {
         let id_text = id.to_string();
         let is_learner = self.learners.contains(&id);
@@ -188,7 +188,7 @@ impl Fleet {
         }
     }
 
-    /// A client of server `id` that is not a server.
+    /// Returns a peer client with the identity of server `id`, without starting that server.
     pub(super) fn client(&self, id: ServerId) -> Client {
         let access = RaftAccess::default();
         assert!(access.allow(&BTreeSet::new()));
@@ -197,7 +197,8 @@ impl Fleet {
         client
     }
 
-    /// Starts a server that has announced itself to nobody yet, on the port that it had before.
+    /// Starts a server on its previous port, with Raft messages blocked until it announces its
+    /// start.
     pub(super) async fn start_shut(&mut self, id: ServerId) -> Member {
         let address = self.addresses.get(&id).map_or("127.0.0.1:0", |peer| peer.address.as_str());
         let socket = TcpListener::bind(address).await.unwrap();
@@ -242,7 +243,7 @@ impl Fleet {
         Member { id, consensus, client, peer, access, sessions, copies, start, stop, directory, serving }
     }
 
-    /// The server starts on a copy of its data, and on another port, from now on.
+    /// Makes the server's future starts use a copy of its data and a new port.
     pub(super) fn copy_server(&mut self, id: ServerId) {
         let away = self.home.path().join(format!("{id}-copy"));
         copy(&self.directory(id), &away);
@@ -250,26 +251,26 @@ impl Fleet {
         self.move_server(id);
     }
 
-    /// The server starts on another port from now on.
+    /// Makes the server's future starts use a new port.
     pub(super) fn move_server(&mut self, id: ServerId) {
         self.addresses.remove(&id);
     }
 
-    /// The server says that it starts for the so-and-so-many-th time when it starts next.
+    /// Sets the generation that the server reports at its next start.
     pub(super) fn count_start(&mut self, id: ServerId, generation: u64) {
         self.starts.insert(id, generation - 1);
     }
 
     pub(super) async fn start(&mut self, id: ServerId) -> Member {
         let member = self.start_shut(id).await;
-        // Others may have called it already; here nobody is asked.
+        // Other servers may have called already. Mark them as accepting, without an announcement.
         while !member.access.allow(&BTreeSet::new()) {
             member.access.unconfirmed().into_iter().for_each(|peer| member.access.accepted_by(peer));
         }
         member
     }
 
-    /// Three voters, the first of which founded the group and leads.
+    /// Starts 3 voters. The first one initializes the group and is its leader.
     pub(super) async fn three(&mut self) -> [Member; 3] {
         let members = [self.start(1).await, self.start(2).await, self.start(3).await];
         let [founder, second, third] = &members;
@@ -289,7 +290,8 @@ impl Fleet {
     }
 }
 
-/// Has whoever leads hand over until `next` leads. On a busy machine one try may be too late.
+/// Retries a leadership transfer until `next` is the leader. On a busy machine one attempt may time
+/// out.
 pub(super) async fn hand_over(members: &[&Member], next: &Member) {
     let handed_over = async {
         while !next.leads() {
@@ -302,7 +304,7 @@ pub(super) async fn hand_over(members: &[&Member], next: &Member) {
     tokio::time::timeout(LONG, handed_over).await.unwrap_or_else(|_| panic!("server {} never led", next.id));
 }
 
-/// Looks until there is something; fails after [`LONG`].
+/// Polls `look` until it returns a value. Panics after [`LONG`].
 pub(super) async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let looking = async {
         loop {
@@ -315,7 +317,7 @@ pub(super) async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) ->
     tokio::time::timeout(LONG, looking).await.unwrap_or_else(|_| panic!("it never came: {what}"))
 }
 
-/// Copies a data directory as it lies there.
+/// Copies a data directory recursively.
 pub(super) fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {

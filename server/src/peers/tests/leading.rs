@@ -1,4 +1,4 @@
-//! What is asked of the leader for an operator, by whichever server took the operator's call.
+//! Tests of requests that a server sends to the leader on behalf of a user.
 
 use group::*;
 use muster_consensus::{MembershipError, TransportError};
@@ -7,7 +7,7 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn the_leader_tells_any_member_how_the_group_is_doing_and_the_others_name_it() {
+async fn leader_reports_progress_and_followers_redirect() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [leader, second, third] = &members;
@@ -30,7 +30,7 @@ async fn the_leader_tells_any_member_how_the_group_is_doing_and_the_others_name_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_voter_may_have_the_leader_step_down_and_nobody_else() {
+async fn only_voters_may_request_leadership_transfer() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [leader, second, third] = &members;

@@ -1,4 +1,4 @@
-//! Lines of agents that another server keeps.
+//! Tests of reading agent logs that are stored on another server.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use group::*;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_voter_reads_the_lines_that_another_server_keeps_and_waits_for_more_and_a_learner_reads_none() {
+async fn only_voters_can_read_and_follow_remote_agent_logs() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [leader, second, third] = &members;
@@ -30,7 +30,7 @@ async fn a_voter_reads_the_lines_that_another_server_keeps_and_waits_for_more_an
         });
     let () = printing;
     assert_eq!(waiting.lines.len(), 1);
-    // Of another start nothing is left, so all that is there is new.
+    // A cursor from another generation reads from the beginning.
     let earlier = Cursor { start: part.upto.start + 1, sequence: 99 };
     assert_eq!(second.client.read_log(3, &third.peer, &ask(earlier, LONG)).await.unwrap().lines.len(), 3);
 

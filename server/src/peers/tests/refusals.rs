@@ -1,4 +1,4 @@
-//! Who and what is not taken.
+//! Tests of the callers and messages that the peer service rejects.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ use crate::peers::MESSAGE_BYTES_MAX;
 use crate::peers::ask::{Ask, RaftAsk};
 use crate::peers::backend::{SignError, SnapshotAsk};
 
-/// A way to a server for somebody with this certificate; what the client of the product checks is
-/// not checked.
+/// Returns a raw gRPC client with a certificate for `terms`. It skips the checks of the production
+/// client.
 pub(super) async fn raw(pki: &FleetPki, terms: &LeafTerms, fleet: &Fleet, peer: &Peer) -> PeerServiceClient<Channel> {
     let identity = Arc::new(IdentityCell::new(pki.issue(terms, now_ms()).unwrap().to_tls()).unwrap());
     let verifier = ServerVerifier::new(Anchor::Root(fleet.pki.root().clone()));
@@ -41,18 +41,18 @@ pub(super) async fn raw(pki: &FleetPki, terms: &LeafTerms, fleet: &Fleet, peer: 
     PeerServiceClient::new(endpoint.connect_with_connector(once).await.unwrap())
 }
 
-/// What a server answers to entries.
+/// Sends an `AppendEntries` request on a stream and returns the response.
 pub(super) async fn append(client: &mut PeerServiceClient<Channel>, question: Question) -> Result<Answer, Status> {
     let mut answers = client.converse(tokio_stream::once(question)).await?.into_inner();
     answers.message().await.map(|answer| answer.expect("the stream ended without an answer"))
 }
 
-/// A question of Raft's with whatever envelope.
+/// Builds a Raft request with an arbitrary envelope.
 pub(super) fn question(envelope: Option<Envelope>, ask: RaftAsk, attachments: Vec<Vec<u8>>) -> Question {
     Question { envelope, ..Ask::Raft(ask).question(Envelope::default(), attachments) }
 }
 
-/// Entries or a heartbeat of the leader with this vote.
+/// Builds an `AppendEntries` request, or a heartbeat, from the leader with this vote.
 pub(super) fn entries(envelope: Option<Envelope>, vote: Vote, stored: Vec<Vec<u8>>) -> Question {
     question(envelope, RaftAsk::Append { vote, previous: None, committed: None }, stored)
 }
@@ -70,13 +70,13 @@ fn candidacy(envelope: Option<Envelope>) -> Question {
     question(envelope, RaftAsk::Vote(Candidacy { vote: Vote::new(1, 2), last_log_id: None }), Vec::new())
 }
 
-/// What server 1 answers server 2's certificate when it sends this.
+/// Sends `question` to server 1 with server 2's certificate, and returns the error status.
 async fn answered(fleet: &Fleet, question: Question) -> Status {
     let mut client = raw(&fleet.pki, &server(2), fleet, fleet.peer(1)).await;
     client.ask(question).await.map(drop).unwrap_err()
 }
 
-/// One server that has founded its group.
+/// Starts a single-server group.
 pub(super) async fn alone(fleet: &mut Fleet) -> Member {
     let founder = fleet.start(1).await;
     founder.consensus.initialize(founder.peer.clone()).await.unwrap();
@@ -85,11 +85,11 @@ pub(super) async fn alone(fleet: &mut Fleet) -> Member {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_of_another_role_or_fleet_does_not_get_through_the_handshake() {
+async fn certificate_of_other_role_or_fleet_fails_handshake() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let foreign = mk_pki("another-fleet");
-    // Same names, other authorities: an attacker's own fleet.
+    // An attacker's fleet, with the same names but a different CA.
     let twin = mk_pki(FLEET);
     for (pki, terms) in [
         (&fleet.pki, LeafTerms::node("2")),
@@ -105,7 +105,7 @@ async fn a_certificate_of_another_role_or_fleet_does_not_get_through_the_handsha
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_voters_certificate_for_an_unknown_id_does_not_depose_a_leader() {
+async fn voter_certificate_for_unknown_id_cannot_depose_leader() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let term = founder.consensus.status().term;
@@ -118,7 +118,7 @@ async fn a_voters_certificate_for_an_unknown_id_does_not_depose_a_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_that_names_another_sender_addressee_or_fleet_is_refused() {
+async fn envelope_with_wrong_sender_recipient_or_fleet_is_rejected() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let other_fleet = envelope(2, 1).map(|envelope| Envelope { fleet: "restored".to_owned(), ..envelope });
@@ -135,7 +135,7 @@ async fn a_message_that_names_another_sender_addressee_or_fleet_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_no_member_is_refused() {
+async fn non_member_is_rejected() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
@@ -145,7 +145,7 @@ async fn a_server_that_is_no_member_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_was_removed_is_refused_from_then_on() {
+async fn removed_server_is_rejected() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     let asked = Candidacy { vote: Vote::new(1, 3), last_log_id: None };
@@ -160,7 +160,7 @@ async fn a_server_that_was_removed_is_refused_from_then_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_address_does_not_reach_the_wrong_server() {
+async fn client_rejects_unexpected_server_at_address() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let client = fleet.client(2);
@@ -172,7 +172,7 @@ async fn a_wrong_address_does_not_reach_the_wrong_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_message_beyond_the_bound_is_refused() {
+async fn oversized_message_is_rejected() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
@@ -184,7 +184,7 @@ async fn a_message_beyond_the_bound_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_piece_of_a_snapshot_is_refused() {
+async fn corrupt_snapshot_chunk_is_rejected() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
@@ -198,7 +198,7 @@ async fn a_damaged_piece_of_a_snapshot_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_forwards_only_commands_about_itself() {
+async fn learner_forwards_only_commands_about_itself() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let learner = fleet.start(2).await;
@@ -214,7 +214,7 @@ async fn a_learner_forwards_only_commands_about_itself() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_command_that_some_server_may_not_know_yet_is_not_taken_from_another_server() {
+async fn forwarded_command_of_newer_state_version_is_rejected() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     let id = ProposalId { server: 2, generation: second.consensus.generation(), sequence: 1, first_pending: 1 };
@@ -232,7 +232,7 @@ async fn a_command_that_some_server_may_not_know_yet_is_not_taken_from_another_s
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_does_not_know_itself_reaches_nobody() {
+async fn client_needs_raft_access_and_credentials_to_send() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     let access = crate::peers::RaftAccess::default();
@@ -249,7 +249,7 @@ async fn a_client_that_does_not_know_itself_reaches_nobody() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_a_member_may_ask_for_an_etcd_snapshot() {
+async fn only_members_may_read_etcd_snapshots() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     let ask = SnapshotAsk::Read { id: "a".into(), offset: 0 };

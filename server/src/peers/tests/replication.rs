@@ -1,4 +1,4 @@
-//! What a group does over the wire when nothing is wrong with its members.
+//! Tests of replication over the network between healthy members.
 
 use std::time::Instant;
 
@@ -33,7 +33,7 @@ async fn three_servers_elect_replicate_and_forward() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_is_handed_over_by_a_word() {
+async fn leadership_transfer_works_over_network() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let kept_up = || members[0].consensus.status().members[&2].lag_entries == Some(0);
@@ -46,7 +46,7 @@ async fn leadership_is_handed_over_by_a_word() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_server_gets_a_snapshot_of_many_pieces() {
+async fn new_server_receives_multi_chunk_snapshot() {
     let mut fleet = Fleet::new();
     fleet.snapshot_every = 40;
     let founder = fleet.start(1).await;
@@ -68,12 +68,12 @@ async fn a_new_server_gets_a_snapshot_of_many_pieces() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_accepts_and_says_nothing_holds_up_nobody() {
+async fn unresponsive_peer_does_not_block_writes() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     let address = third.peer.address.clone();
     third.stop().await;
-    // From now on somebody is there at its address who never says a word.
+    // Replace the server with a listener that accepts connections and never responds.
     let mute = tokio::net::TcpListener::bind(&address).await.unwrap();
     let mute = tokio::spawn(async move {
         let mut held = Vec::new();
@@ -96,7 +96,7 @@ async fn a_peer_that_accepts_and_says_nothing_holds_up_nobody() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_server_that_comes_back_is_reached_again() {
+async fn restarted_server_is_reconnected() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;

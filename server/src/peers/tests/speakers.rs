@@ -1,4 +1,4 @@
-//! From whom Raft's own messages are taken.
+//! Tests of which senders may send Raft messages.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use super::group::*;
 use super::refusals::{alone, append, entries, envelope, question, raw, server};
 use crate::peers::ask::{self, RaftAsk};
 
-/// What server 1 answers each of Raft's messages by hand: a candidacy, a heartbeat and a piece of a
-/// snapshot, for `named` in a term that beats every other.
+/// Sends server 1 a vote request, a heartbeat and a snapshot chunk, each with a vote for `named` in
+/// a higher term, and returns the results.
 async fn answers(fleet: &Fleet, terms: &LeafTerms, named: Option<u64>) -> [Result<(), Status>; 3] {
     let mut client = raw(&fleet.pki, terms, fleet, fleet.peer(1)).await;
     let from = terms.id.parse().unwrap();
@@ -39,7 +39,7 @@ fn assert_refused(answers: [Result<(), Status>; 3], words: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_neither_stands_for_election_nor_leads_nor_sends_a_state() {
+async fn learner_cannot_send_votes_entries_or_snapshots() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
     fleet.learners.insert(2);
@@ -58,7 +58,7 @@ async fn a_learner_neither_stands_for_election_nor_leads_nor_sends_a_state() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_voter_speaks_in_its_own_name_only() {
+async fn voter_cannot_send_vote_of_another_server() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let term = members[0].consensus.status().term;
@@ -73,7 +73,7 @@ async fn a_voter_speaks_in_its_own_name_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_does_not_step_down_because_a_learner_knows_of_a_later_one() {
+async fn leader_ignores_higher_term_reported_by_learner() {
     let mut fleet = Fleet::new();
     fleet.learners.insert(2);
     let founder = alone(&mut fleet).await;
@@ -81,7 +81,7 @@ async fn a_leader_does_not_step_down_because_a_learner_knows_of_a_later_one() {
     founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     learner.consensus.wait_ready(LONG).await.unwrap();
     let term = founder.consensus.status().term;
-    // What it says is true here: it has heard of one. It might as well have made that up.
+    // Here the learner really has seen a higher term, but it could equally have invented one.
     let mut client = raw(&fleet.pki, &LeafTerms::voter("9", vec![]), &fleet, fleet.peer(2)).await;
     append(&mut client, entries(envelope(9, 2), Vote::new_committed(99, 9), Vec::new())).await.unwrap();
     until("the learner's later vote", || (learner.consensus.status().term == 99).then_some(())).await;
@@ -94,7 +94,7 @@ async fn a_leader_does_not_step_down_because_a_learner_knows_of_a_later_one() {
     founder.stop().await;
 }
 
-/// Two voters and a learner that has seen a later start of both than there ever was.
+/// Starts 2 voters, and a learner that has seen a forged, later start of both.
 async fn with_a_learner_that_lies(fleet: &mut Fleet) -> [Member; 3] {
     fleet.learners.insert(3);
     let members = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
@@ -108,14 +108,14 @@ async fn with_a_learner_that_lies(fleet: &mut Fleet) -> [Member; 3] {
         let start = Some(ask::render_start(mk_start(voter, 99)));
         let envelope = envelope(voter, 3).map(|envelope| Envelope { start, ..envelope });
         let mut client = raw(&fleet.pki, &server(voter), fleet, fleet.peer(3)).await;
-        // Whatever it answers, it has heard it.
+        // The response does not matter: the learner has recorded the start.
         let _ = client.ask(question(envelope, RaftAsk::ReadIndex, Vec::new())).await;
     }
     members
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_ends_no_leader_that_other_voters_follow() {
+async fn learner_cannot_stop_leader_when_other_voters_exist() {
     let mut fleet = Fleet::new();
     let members = with_a_learner_that_lies(&mut fleet).await;
     let leader = &members[0].client;
@@ -129,7 +129,7 @@ async fn a_learner_ends_no_leader_that_other_voters_follow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_keeps_no_voter_from_starting_that_another_voter_accepts() {
+async fn learner_cannot_block_start_accepted_by_voter() {
     let mut fleet = Fleet::new();
     let [first, second, learner] = with_a_learner_that_lies(&mut fleet).await;
     second.stop().await;
@@ -142,7 +142,7 @@ async fn a_learner_keeps_no_voter_from_starting_that_another_voter_accepts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_server_is_not_asked_whether_another_may_start() {
+async fn removed_server_is_not_asked_to_accept_start() {
     let mut fleet = Fleet::new();
     let [first, second, third] = fleet.three().await;
     third.stop().await;

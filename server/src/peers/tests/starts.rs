@@ -1,4 +1,4 @@
-//! Starts: access to Raft, announcements, and servers whose data went back.
+//! Tests of server startup: Raft access, start announcements and detection of rolled-back data.
 
 use std::collections::BTreeSet;
 use std::hint::spin_loop;
@@ -20,7 +20,7 @@ fn refused(answer: Result<(), StartError>) -> Refused {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_server_takes_part_once_it_is_accepted() {
+async fn server_replicates_once_its_start_is_accepted() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -38,7 +38,7 @@ async fn a_server_takes_part_once_it_is_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_server_that_is_not_accepted_yet_does_not_stand_for_election() {
+async fn unaccepted_server_does_not_start_election() {
     let mut fleet = Fleet::new();
     for member in fleet.three().await {
         member.stop().await;
@@ -46,7 +46,7 @@ async fn a_server_that_is_not_accepted_yet_does_not_stand_for_election() {
     let third = fleet.start_shut(3).await;
     let before = third.consensus.peer().promised().await.unwrap();
     let stands = |member: &Member| member.consensus.status().role == muster_consensus::Role::Candidate;
-    // Two election timeouts pass.
+    // Let 2 election timeouts pass.
     for _ in 0..2 {
         let second = fleet.start(2).await;
         until("the candidacy of another", || stands(&second).then_some(())).await;
@@ -59,7 +59,7 @@ async fn a_server_that_is_not_accepted_yet_does_not_stand_for_election() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_peer_that_did_not_answer_is_waited_for_and_spoken_to_when_it_is_back() {
+async fn unreachable_peer_is_blocked_until_it_accepts_start() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     second.stop().await;
@@ -81,7 +81,7 @@ async fn a_peer_that_did_not_answer_is_waited_for_and_spoken_to_when_it_is_back(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_is_alone_has_nobody_to_ask() {
+async fn sole_server_needs_no_acceptance() {
     let mut fleet = Fleet::new();
     let alone = fleet.start_shut(1).await;
     let mut announcer = alone.announcer();
@@ -92,7 +92,7 @@ async fn a_server_that_is_alone_has_nobody_to_ask() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_calls_at_the_very_moment_at_which_a_server_begins_to_take_part_is_heard() {
+async fn call_racing_with_acceptance_is_not_blocked_forever() {
     let mut fleet = Fleet::new();
     let [leader, newcomer] = [fleet.start(1).await, fleet.start_shut(2).await];
     newcomer.client.addresses().hint(1, leader.peer.clone());
@@ -124,7 +124,7 @@ async fn whoever_calls_at_the_very_moment_at_which_a_server_begins_to_take_part_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_that_went_back_is_seen_by_those_who_counted_on_it() {
+async fn peers_detect_rolled_back_log() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     leader.write("before").await;
@@ -152,7 +152,7 @@ async fn a_log_that_went_back_is_seen_by_those_who_counted_on_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_start_of_one_copy_is_seen() {
+async fn peers_detect_stale_generation() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -174,7 +174,7 @@ async fn a_second_start_of_one_copy_is_seen() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_process_that_comes_as_a_server_which_runs_is_refused_and_the_server_told() {
+async fn duplicate_process_is_rejected_and_original_is_notified() {
     let mut fleet = Fleet::new();
     let [leader, second, mut third] = fleet.three().await;
     fleet.copy_server(3);
@@ -192,7 +192,7 @@ async fn a_process_that_comes_as_a_server_which_runs_is_refused_and_the_server_t
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_server_that_moved_is_called_where_it_is_before_the_log_knows() {
+async fn moved_server_is_reached_before_log_has_new_address() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
     third.stop().await;
@@ -210,7 +210,7 @@ async fn a_server_that_moved_is_called_where_it_is_before_the_log_knows() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn servers_that_all_moved_find_each_other_through_one_address() {
+async fn moved_servers_find_each_other_from_configured_addresses() {
     let mut fleet = Fleet::new();
     for member in fleet.three().await {
         member.stop().await;
@@ -218,7 +218,7 @@ async fn servers_that_all_moved_find_each_other_through_one_address() {
     (1..=3).for_each(|id| fleet.move_server(id));
     let members = [fleet.start_shut(1).await, fleet.start_shut(2).await, fleet.start_shut(3).await];
     let mut announcers = members.each_ref().map(Member::announcer);
-    // The first knows the second, the third the first.
+    // Server 1 is given the address of server 2, and server 3 that of server 1.
     announcers[0].search([members[1].peer.clone()]);
     announcers[2].search([members[0].peer.clone()]);
     let meet = async |mut announcer: Announcer<TestMachine>| {
@@ -228,7 +228,7 @@ async fn servers_that_all_moved_find_each_other_through_one_address() {
     let [first, second, third] = announcers;
     tokio::join!(meet(first), meet(second), meet(third));
     members[1].write("all are here").await;
-    // The last one that runs could not learn any more that it was committed.
+    // Wait before stopping: the last running server could no longer learn of the commit.
     for member in &members {
         until("the note", || (member.texts().len() == 1).then_some(())).await;
     }
@@ -238,7 +238,7 @@ async fn servers_that_all_moved_find_each_other_through_one_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_whose_voters_were_replaced_while_it_was_off_hears_the_new_ones() {
+async fn learner_follows_voters_replaced_while_it_was_down() {
     let mut fleet = Fleet::new();
     let [first, second, learner] = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
     first.consensus.initialize(first.peer.clone()).await.unwrap();
@@ -249,7 +249,7 @@ async fn a_learner_whose_voters_were_replaced_while_it_was_off_hears_the_new_one
     first.consensus.add_learner(2, second.peer.clone()).await.unwrap();
     first.consensus.change_voters(BTreeSet::from([1, 2])).await.unwrap();
     hand_over(&[&first, &second], &second).await;
-    // The first entry of its term is on its way.
+    // Retry while the new leader's first entry is still uncommitted.
     while second.consensus.remove(1).await.is_err() {
         tokio::task::yield_now().await;
     }

@@ -1,4 +1,4 @@
-//! Tunnels that another server holds.
+//! Tests of claiming a tunnel that another server holds.
 
 use futures_util::StreamExt as _;
 use muster_proto::join::v1::TunnelTarget;
@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use super::group::{Fleet, LONG};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_forwards_a_tunnel_to_a_voter_and_not_to_a_learner() {
+async fn only_voters_can_claim_tunnel_from_peer() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [holder, voter, _] = &members;
@@ -26,7 +26,7 @@ async fn a_server_forwards_a_tunnel_to_a_voter_and_not_to_a_learner() {
         learner.stop().await;
     }
 
-    // More than the flow control windows hold, and the agent closes right after the last byte.
+    // Send more than the flow control windows hold. The agent closes right after the last byte.
     let sent: Vec<u8> = (0..=250).cycle().take(3 << 20).collect();
     let ((mut service, connection), (mut near, far)) = (tokio::io::duplex(1 << 16), tokio::io::duplex(1 << 16));
     let mut agent = Tunnel::new(to_server, from_server.map(Ok));

@@ -1,4 +1,4 @@
-//! What is shown, by whom and to whom.
+//! Tests of loading and reloading the web certificate.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -13,7 +13,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use super::WebCertificate;
 use crate::clock::now_ms;
 
-/// An authority, and the files of a certificate of it.
+/// A CA and the files of a certificate that it issued.
 struct Files {
     folder: TempDir,
     roots: RootCertStore,
@@ -24,7 +24,7 @@ impl Files {
         self.folder.path().join(name)
     }
 
-    /// Writes certificate and key of another authority.
+    /// Writes a new certificate and key, issued by a new CA.
     fn renew(&mut self) {
         let pki = FleetPki::generate("web", now_ms()).unwrap().pki;
         let identity = pki.issue(&LeafTerms::server("1", vec!["boot.prod".into()]), now_ms()).unwrap();
@@ -36,7 +36,7 @@ impl Files {
     }
 }
 
-/// Whether who trusts these roots alone takes what is shown.
+/// Returns whether a client that trusts only `roots` accepts the served certificate.
 async fn is_trusted(certificate: &Arc<WebCertificate>, roots: &RootCertStore) -> bool {
     let acceptor = TlsAcceptor::from(Arc::new(https_config(certificate.clone()).unwrap()));
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -52,7 +52,7 @@ async fn is_trusted(certificate: &Arc<WebCertificate>, roots: &RootCertStore) ->
 }
 
 #[tokio::test]
-async fn a_renewed_certificate_is_shown_without_a_restart_and_one_that_does_not_fit_is_not() {
+async fn renewed_certificate_is_reloaded_and_mismatched_key_is_rejected() {
     let mut files = Files { folder: tempfile::tempdir().unwrap(), roots: RootCertStore::empty() };
     let read = |files: &Files| WebCertificate::read("discovery", (files.path("crt"), files.path("key")));
     let missing = format!("{:#}", read(&files).unwrap_err());

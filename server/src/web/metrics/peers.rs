@@ -1,4 +1,4 @@
-//! Messages to other servers.
+//! Metrics for requests to other servers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,58 +9,58 @@ use strum::IntoStaticStr;
 
 use super::{PEER_BYTES, PEER_FAILURES, PEER_ROUND_TRIP};
 
-/// A message to another server.
+/// The type of a request to another server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum PeerCall {
-    /// Entries, or a heartbeat.
+    /// Raft log entries or a heartbeat.
     Append,
     /// A vote request.
     Vote,
-    /// Whether a vote would be granted.
+    /// A pre-vote request, which checks whether a vote would be granted.
     PreVote,
-    /// A piece of a snapshot.
+    /// A chunk of a Raft snapshot.
     InstallSnapshot,
-    /// Commands for the leader.
+    /// Commands forwarded to the leader.
     Forward,
     /// A request for the read index.
     ReadIndex,
     /// A request to start an election.
     Campaign,
-    /// What its clock shows.
+    /// A request for the peer's current time.
     ReadClock,
-    /// The announcement of a start.
+    /// An announcement that a server has started.
     AnnounceStart,
-    /// Whether a process still runs before another takes its place.
+    /// A check whether a server process is still running before another replaces it.
     ConfirmStart,
-    /// An operator wants to know how the group is doing.
+    /// A user's request for the Raft group's replication progress.
     Progress,
-    /// An operator wants another leader.
+    /// A user's request for a leadership transfer.
     HandOver,
-    /// An operator reads what agents print.
+    /// A user's request for agent logs.
     ReadLog,
-    /// Records of the audit log that a server has missed.
+    /// A request for audit log records that a server has missed.
     ReadAudit,
-    /// A piece of a snapshot of etcd.
+    /// A chunk of an etcd snapshot.
     EtcdSnapshot,
 }
 
-/// Why a message to another server got no answer.
+/// The reason why a request to another server failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub enum PeerFailure {
-    /// No connection, or it broke.
+    /// The connection could not be established or was lost.
     Unreachable,
-    /// No answer in time.
+    /// The request timed out.
     TimedOut,
-    /// Larger than a message may be.
+    /// The message exceeds the size limit.
     TooLarge,
-    /// The other end did not take it.
+    /// The peer rejected the request.
     Refused,
 }
 
-/// Figures of the messages to one server. A fleet has a handful of servers, and their ids are its
-/// own.
+/// Metrics for requests to one peer. A fleet has few servers and assigns their IDs, so these are
+/// safe as labels.
 pub struct PeerFigures {
     peer: String,
     sent: Counter,
@@ -69,12 +69,13 @@ pub struct PeerFigures {
 }
 
 impl PeerFigures {
-    /// Those of the messages to server `peer`.
+    /// Creates the metrics for requests to server `peer`.
     pub fn of(peer: u64) -> Self {
         let peer = peer.to_string();
         let bytes = |direction: &'static str| counter!(PEER_BYTES, "peer" => peer.clone(), "direction" => direction);
         let (sent, received, round_trips) = (bytes("sent"), bytes("received"), Mutex::default());
-        // Heartbeats are the first to fail. Their series begin at 0, so that an increase is seen.
+        // Heartbeats fail first. Start their series at 0, so that Prometheus sees the first
+        // increase.
         for reason in ["unreachable", "timed-out"] {
             let call: &'static str = PeerCall::Append.into();
             counter!(PEER_FAILURES, "peer" => peer.clone(), "call" => call, "reason" => reason).increment(0);
@@ -82,7 +83,8 @@ impl PeerFigures {
         Self { peer, sent, received, round_trips }
     }
 
-    /// Records a message of `sent` bytes, and how long its answer took and how many bytes it had.
+    /// Records a request of `sent` bytes. `outcome` is the round-trip time and response size in
+    /// bytes, or the failure reason.
     pub fn record(&self, call: PeerCall, sent: usize, outcome: Result<(Duration, usize), PeerFailure>) {
         let call: &'static str = call.into();
         self.sent.increment(sent as u64);

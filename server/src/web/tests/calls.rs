@@ -1,5 +1,5 @@
-//! Calls of a real tonic server and what is counted of them. One thread, so that each test has a
-//! recorder of its own.
+//! Tests of gRPC metrics on a real tonic server. Single-threaded, so that each test has its own
+//! recorder.
 
 use metrics_exporter_prometheus::PrometheusRecorder;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;
@@ -13,7 +13,8 @@ use tonic::{Code, Request, Response, Status, Streaming};
 use super::super::grpc::GrpcMetrics;
 use super::super::metrics;
 
-/// Refuses at once, answers twice, or answers for ever: as the first metadata value says.
+/// A service that fails immediately, sends a message and an error, or streams forever, as selected
+/// by the `script` metadata.
 struct Scripted;
 
 #[tonic::async_trait]
@@ -70,7 +71,7 @@ fn series(name: &str, code: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_refusal_without_a_body_is_counted_with_its_code() {
+async fn error_without_body_is_counted_with_its_code() {
     let (channel, recorder) = mk_client().await;
     let _guard = ::metrics::set_default_local_recorder(&recorder);
     let refused = EnrolmentServiceClient::new(channel).enrol(scripted("refuse")).await.unwrap_err();
@@ -81,7 +82,7 @@ async fn a_refusal_without_a_body_is_counted_with_its_code() {
 }
 
 #[tokio::test]
-async fn a_stream_is_counted_when_it_ends_with_the_code_of_its_trailers() {
+async fn finished_stream_is_counted_with_trailer_code() {
     let (channel, recorder) = mk_client().await;
     let _guard = ::metrics::set_default_local_recorder(&recorder);
     let mut stream = EnrolmentServiceClient::new(channel).enrol(scripted("twice")).await.unwrap().into_inner();
@@ -92,7 +93,7 @@ async fn a_stream_is_counted_when_it_ends_with_the_code_of_its_trailers() {
 }
 
 #[tokio::test]
-async fn a_stream_that_the_caller_drops_is_cancelled() {
+async fn dropped_stream_is_counted_as_cancelled() {
     let (channel, recorder) = mk_client().await;
     let _guard = ::metrics::set_default_local_recorder(&recorder);
     let mut stream = EnrolmentServiceClient::new(channel).enrol(scripted("for ever")).await.unwrap().into_inner();
@@ -112,7 +113,7 @@ async fn a_stream_that_the_caller_drops_is_cancelled() {
 }
 
 #[tokio::test]
-async fn a_name_from_outside_never_becomes_a_label() {
+async fn unknown_method_name_never_becomes_label() {
     let (channel, recorder) = mk_client().await;
     let _guard = ::metrics::set_default_local_recorder(&recorder);
     let mut client = tonic::client::Grpc::new(channel);

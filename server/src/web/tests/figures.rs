@@ -1,4 +1,4 @@
-//! What is recorded, read back as text.
+//! Tests that record metrics and check the rendered Prometheus text.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn assert_has(text: &str, lines: &[&str]) {
     }
 }
 
-/// Enrols a machine as any other, then puts it where the test wants it.
+/// Enrols a machine, then overrides its placement and phase timeline.
 fn mk_node(id: &str, role: Option<Role>, timeline: &[(Phase, u64)]) -> Node {
     let enrol = Enrol {
         candidate: NodeId::from(id),
@@ -58,7 +58,7 @@ fn mk_state(nodes: Vec<Node>) -> State {
 }
 
 #[test]
-fn nodes_are_counted_by_role_and_phase_and_an_emptied_phase_goes_to_zero() {
+fn node_gauges_track_role_and_phase_and_reset_to_zero() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
         sampler.sample(
@@ -93,7 +93,7 @@ fn nodes_are_counted_by_role_and_phase_and_an_emptied_phase_goes_to_zero() {
 }
 
 #[test]
-fn the_machine_that_has_been_in_a_phase_for_longest_is_the_one_that_counts() {
+fn phase_age_reports_longest_waiting_node() {
     let text = recorded(|| {
         let mut state = mk_state(vec![
             mk_node("a", Some(Role::Worker), &[(Phase::Joining, 5_000)]),
@@ -109,7 +109,7 @@ fn the_machine_that_has_been_in_a_phase_for_longest_is_the_one_that_counts() {
 }
 
 #[test]
-fn what_had_joined_before_the_first_look_is_not_counted_again() {
+fn joins_before_first_sample_are_not_counted() {
     let text = recorded(|| {
         let state = mk_state(vec![mk_node("a", Some(Role::Worker), &[(Phase::Ready, 2)])]);
         let mut sampler = FleetSampler::default();
@@ -120,7 +120,7 @@ fn what_had_joined_before_the_first_look_is_not_counted_again() {
 }
 
 #[test]
-fn a_join_is_timed_from_its_last_admission() {
+fn join_duration_starts_at_latest_approval() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
         sampler.sample(&mk_state(Vec::new()), 0);
@@ -177,7 +177,7 @@ fn each_event_is_counted_once() {
 }
 
 #[test]
-fn consensus_is_shown_with_its_leader_and_every_change_of_it() {
+fn raft_metrics_track_status_and_leader_changes() {
     let text = recorded(|| {
         let start = Raft { id: 1, ..Raft::default() };
         let lead = Raft {
@@ -215,7 +215,7 @@ fn consensus_is_shown_with_its_leader_and_every_change_of_it() {
 }
 
 #[test]
-fn commands_are_counted_by_result_and_timed() {
+fn proposals_are_counted_by_result_and_timed() {
     let text = recorded(|| {
         metrics::proposal(Proposal::Done, Duration::from_millis(2));
         metrics::proposal(Proposal::Refused, Duration::from_millis(2));
@@ -233,13 +233,13 @@ fn commands_are_counted_by_result_and_timed() {
 }
 
 #[test]
-fn the_storage_records_under_the_name_that_is_described_here() {
+fn storage_crate_uses_declared_flush_metric_name() {
     let storage = include_str!("../../../storage/src/durable/writer.rs");
     assert!(storage.contains(&format!("\"{}\"", metrics::STORAGE_FLUSH_DURATION)));
 }
 
 #[test]
-fn messages_to_other_servers_are_counted_by_peer_and_call() {
+fn peer_requests_are_counted_by_peer_and_call() {
     use super::super::metrics::{PeerCall, PeerFailure, PeerFigures};
     let text = recorded(|| {
         let second = PeerFigures::of(2);
@@ -261,7 +261,7 @@ fn messages_to_other_servers_are_counted_by_peer_and_call() {
 }
 
 #[test]
-fn a_condition_has_one_current_status_and_a_deleted_cluster_has_none() {
+fn condition_gauge_shows_current_status_and_clears_deleted_cluster() {
     use muster_proto::admin::v1::{Condition, condition::Status};
     let dns =
         |status: Status| vec![Condition { r#type: "DNSReady".into(), status: status.into(), ..Default::default() }];

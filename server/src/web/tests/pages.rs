@@ -1,4 +1,4 @@
-//! The pages as a scraper and a load balancer see them, over a real socket.
+//! Tests of the health and metrics endpoints over a real socket.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ async fn mk_running() -> Running {
     Running { address, reporter, shutdown, task }
 }
 
-/// Header and body, read until the server closes.
+/// Sends a GET request and returns the response header and body.
 async fn ask(address: std::net::SocketAddr, path: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
@@ -39,20 +39,20 @@ async fn ask(address: std::net::SocketAddr, path: &str) -> (String, String) {
     (head.to_owned(), body.to_owned())
 }
 
-/// Status and body.
+/// Sends a GET request and returns the status code and body.
 async fn get(address: std::net::SocketAddr, path: &str) -> (u16, String) {
     let (head, body) = ask(address, path).await;
     (head.split(' ').nth(1).unwrap().parse().unwrap(), body)
 }
 
 #[tokio::test]
-async fn a_length_is_named_in_the_letters_that_grub_looks_for() {
+async fn content_length_header_is_title_case_for_grub() {
     let (head, _) = ask(mk_running().await.address, "/livez").await;
     assert!(head.contains("\r\nContent-Length: 2"), "{head}");
 }
 
 #[tokio::test]
-async fn a_server_that_starts_is_alive_and_says_why_it_is_not_ready() {
+async fn starting_server_passes_livez_and_fails_readyz_with_reason() {
     let running = mk_running().await;
     assert_eq!(get(running.address, "/livez").await, (200, "ok".to_owned()));
     assert_eq!(get(running.address, "/healthz").await, (200, "ok".to_owned()));
@@ -62,7 +62,7 @@ async fn a_server_that_starts_is_alive_and_says_why_it_is_not_ready() {
 }
 
 #[tokio::test]
-async fn readiness_lists_its_checks_when_asked() {
+async fn verbose_readyz_lists_checks() {
     let running = mk_running().await;
     running.reporter.report(vec![Check::new("seal", None), Check::new("leader", None)]);
     assert_eq!(get(running.address, "/readyz").await, (200, "ok".to_owned()));
@@ -74,7 +74,7 @@ async fn readiness_lists_its_checks_when_asked() {
 }
 
 #[tokio::test]
-async fn who_only_forwards_leaves_out_what_no_server_would_pass() {
+async fn readyz_can_exclude_quorum_check() {
     let running = mk_running().await;
     let checks = |seal: Option<&str>| {
         vec![Check::new("seal", seal.map(str::to_owned)), Check::new(super::super::MAJORITY, Some("silent".to_owned()))]
@@ -89,7 +89,7 @@ async fn who_only_forwards_leaves_out_what_no_server_would_pass() {
 }
 
 #[tokio::test]
-async fn metrics_are_in_the_text_format_and_name_this_build() {
+async fn metrics_use_text_format_and_include_build_info() {
     let running = mk_running().await;
     metrics::sealed(true);
     let (status, body) = get(running.address, "/metrics").await;
@@ -105,7 +105,7 @@ async fn metrics_are_in_the_text_format_and_name_this_build() {
 }
 
 #[tokio::test]
-async fn nothing_else_is_served() {
+async fn unknown_paths_return_404() {
     let running = mk_running().await;
     for path in ["/", "/fleet", "/metrics/x", "/livez/../metrics"] {
         assert_eq!(get(running.address, path).await.0, 404, "{path}");
@@ -113,7 +113,7 @@ async fn nothing_else_is_served() {
 }
 
 #[tokio::test]
-async fn shutdown_ends_the_server_although_a_connection_is_idle() {
+async fn shutdown_completes_despite_idle_connection() {
     let running = mk_running().await;
     let idle = TcpStream::connect(running.address).await.unwrap();
     get(running.address, "/livez").await;
@@ -125,19 +125,19 @@ async fn shutdown_ends_the_server_although_a_connection_is_idle() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_request_that_never_ends_is_cut_off() {
+async fn incomplete_request_times_out() {
     let running = mk_running().await;
     let mut stream = TcpStream::connect(running.address).await.unwrap();
     stream.write_all(b"GET /livez HTTP/1.1\r\nhost:").await.unwrap();
     let mut answer = Vec::new();
-    // Ends by itself: the peer closes. How it says so is its own affair.
+    // The server closes the connection; both EOF and a reset are acceptable.
     let _ = tokio::time::timeout(PATIENCE, stream.read_to_end(&mut answer)).await.unwrap();
     assert!(!String::from_utf8_lossy(&answer).contains("200 OK"));
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn connections_that_ask_for_nothing_keep_nobody_behind_their_address_out_and_are_closed() {
+async fn silent_connections_are_closed_and_do_not_block_their_address() {
     let running = mk_running().await;
     let mut silent = Vec::new();
     for _ in 0..super::super::CONNECTIONS_PER_NETWORK_MAX + 1 {
@@ -151,7 +151,7 @@ async fn connections_that_ask_for_nothing_keep_nobody_behind_their_address_out_a
 }
 
 #[tokio::test]
-async fn connections_that_ask_are_bounded_for_each_address() {
+async fn active_connections_are_limited_per_address() {
     let running = mk_running().await;
     let mut asking = Vec::new();
     for _ in 0..super::super::CONNECTIONS_PER_NETWORK_MAX {

@@ -7,19 +7,19 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Lets somebody command the fleet.
+/// Adds a user account to the fleet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AddOperator {
-    /// A DNS-1123 subdomain, such as `ann.miller`. That of an operator who was revoked may be given
-    /// again, with another key.
+    /// The user's name: a DNS-1123 subdomain, such as `ann.miller`. The name of a revoked user can
+    /// be reused with a different key.
     pub name: String,
-    /// SHA-256 of the SPKI of the operator's key.
+    /// The SHA-256 of the SPKI of the user's key.
     pub key: Digest,
-    /// What the operator may do.
+    /// The user's role.
     pub role: OperatorRole,
-    /// The voter that registers the root user of its host as an operator, named `server-<number>`.
-    /// This replaces an earlier operator of that name.
+    /// The ID of the voter that registers its host's root account as the user `server-<number>`. An
+    /// existing user of that name is replaced.
     pub server: Option<u64>,
 }
 
@@ -53,8 +53,8 @@ impl AddOperator {
             return Err(Refusal::full("operators", limits::OPERATORS_MAX));
         }
         let text = format!("operator {name} may command the fleet ({role:?}) with key {key}");
-        // A new key keeps the operator's `made` record: a host's operator gets a new key at each
-        // boot.
+        // Keep the user's `made` record across key changes: a server host's user gets a new key at
+        // each boot.
         let made = state.operators.remove(&name).map(|before| before.made).unwrap_or_default();
         state.operators.insert(name, Operator { key, role, added_ms: context.now_ms, revoked_ms: None, made });
         state.event(false, Reason::OperatorAdded, text, None, None);

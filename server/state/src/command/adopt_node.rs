@@ -7,12 +7,12 @@ use crate::{
     state::Context,
 };
 
-/// An operator says that a control plane of its cluster runs on an admitted machine already, as
-/// after a restore by hand. Its agent checks that, and it counts as joined.
+/// Adopts an approved machine that already runs a control plane of its cluster, for example after a
+/// manual restore. The agent verifies this, and the node then counts as joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdoptNode {
-    /// The node.
+    /// The node to adopt.
     pub node: NodeId,
 }
 
@@ -43,7 +43,8 @@ impl AdoptNode {
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         node.attempt += 1;
         node.steps = Job::steps(&self.node, &[JobKind::Adopt, JobKind::WaitReady], context.now_ms);
-        // What holds a join back is the running control plane itself.
+        // Treat preflight as passed: its fatal findings are caused by the running control plane
+        // itself.
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
         let text = format!("attempt {} starts: its control plane is adopted as it runs", node.attempt);
         state.node_event(false, Reason::Instructed, text, &self.node);

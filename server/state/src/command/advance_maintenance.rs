@@ -15,14 +15,16 @@ use crate::{
     state::Context,
 };
 
-/// The moves of one command. More follow in the next, so that other commands get their turn.
+/// The maximum number of planner moves that one command applies, so that it does not delay other
+/// commands. The next command applies the rest.
 const MOVES_MAX: usize = 500;
-/// Stages that an upgrade remembers: those of all its versions, twice over.
+/// The number of stage entries kept per upgrade: enough for every stage of every version, twice.
 const STAGES_KEPT: usize = 48;
-/// Right before the first control plane is stopped, etcd's answers may be this old, milliseconds.
+/// The maximum age of etcd's survey results just before the first control plane is stopped, in
+/// milliseconds.
 const SURVEY_AGE_MAX_MS: u64 = 60_000;
 
-/// Makes the moves that the planner finds for a cluster now. It changes nothing if there are none.
+/// Runs the maintenance planner for a cluster and applies the resulting moves, if any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceMaintenance {
@@ -66,7 +68,7 @@ fn pass_turns_on(state: &mut State, id: &ClusterId) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     cluster.maintenance.left_turns.retain(|name, turn| {
         let Some(node) = state.index.by_name(id, name).and_then(|node| state.nodes.get_mut(node)) else { return true };
-        // Unless it is back from its reboot, only the cordon is left to lift.
+        // Unless the node is returning from its reboot, only the uncordon remains to be done.
         if !(node.boots_its_version() && turn.is_at_work() && turn.boot_id.is_some()) {
             turn.leave(state.now_ms);
         }
@@ -153,7 +155,7 @@ fn open(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
     let is_of_turn = matches!(kind, JobKind::UpgradeKubelet | JobKind::Reboot);
     if let Some(turn) = node.maintenance.turn.as_mut().filter(|_| is_of_turn) {
         turn.enter(Step::Working, now_ms);
-        // A job that is opened again has the same boot id, so the machine reboots once.
+        // A reopened job keeps the same boot ID, so the machine reboots only once.
         if kind == JobKind::Reboot {
             argument = turn.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
             node.maintenance.rebooted_ms = now_ms;
@@ -163,7 +165,8 @@ fn open(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
     state.show_permit_of(kind, id);
 }
 
-/// What the machine is to run. After a cancellation that is still the cancelled upgrade's version.
+/// Builds the upgrade target for a node's job. After a cancellation, this is still the version of
+/// the cancelled upgrade.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
     let upgrade = cluster.maintenance.upgrade.as_ref()?;
     let (release, spec, control_plane) = (upgrade.releases.get(upgrade.at)?, &cluster.spec, node.is_control_plane());
@@ -196,14 +199,15 @@ fn begin(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) 
     state.touch(id);
 }
 
-/// The purpose as the Node's annotation says it.
+/// Formats the maintenance purpose for the Node's annotation.
 fn why(cluster: &Cluster, purpose: Purpose) -> String {
     let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Upgrade);
     upgrade.map_or_else(|| purpose.to_string(), |upgrade| format!("upgrade to {}", upgrade.version()))
 }
 
 impl State {
-    /// Returns the next round of a cluster. The Nodes that have waited longest come first.
+    /// Returns the Nodes to drain and uncordon in a cluster's next drain round, longest waiting
+    /// first.
     pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
         let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
         let mut due: Vec<(&Node, &Turn)> = turns.filter(|(_, turn)| turn.is_round_due(now_ms)).collect();

@@ -9,36 +9,39 @@ use crate::{
     state::Context,
 };
 
-/// Approves a machine. The command names what the operator saw, and is refused if that has changed
-/// since.
+/// Approves a pending machine. The command includes the key and facts revision that the user
+/// reviewed, and is rejected if either has changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApproveNode {
-    /// The machine.
+    /// The pending machine.
     pub node: NodeId,
-    /// The fingerprint that was compared.
+    /// The key fingerprint that the user verified.
     pub key: Digest,
-    /// The revision of the facts that the operator read.
+    /// The revision of the facts that the user reviewed.
     pub facts_revision: u64,
-    /// The cluster; absent: as suggested by its token or a selector.
+    /// The target cluster. Defaults to the one suggested by the machine's token or a selector.
     pub cluster: Option<ClusterId>,
-    /// Which pool; absent: as suggested, or the only one.
+    /// The target pool. Defaults to the suggested pool, or the cluster's only pool.
     pub pool: Option<String>,
-    /// Which name; absent: as suggested, else by the pool's `names:`, else made from pool and id.
+    /// The node name. Defaults to the suggested name, then to the pool's `names:` pattern, then to
+    /// a name built from the pool and the node ID.
     pub name: Option<NodeName>,
-    /// The machine replaces the nodes with the same hardware or name. If one of them is its own
-    /// record from a backup, it continues as that node, under that id.
+    /// Whether the machine replaces the nodes with the same hardware or name. If one of them is the
+    /// machine's own record from a backup, the machine resumes as that node and takes its ID.
     pub replace: bool,
-    /// The machine is not any of the nodes with the same hardware marks, so those stay.
+    /// Whether to keep existing nodes that have the same hardware identifiers, because they are
+    /// different machines.
     pub beside: bool,
-    /// The machine was removed. It continues as the node that it was, under that id and without a
-    /// new join.
+    /// Whether to undo the machine's removal. The machine resumes as its former node, with the same
+    /// ID and without joining again.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub undo: bool,
-    /// Even if that removes a working node.
+    /// Whether to proceed even if the approval removes a working node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
-    /// The operator is not an administrator, so control planes and `force` are refused.
+    /// Whether the user is not an administrator, in which case control planes and `force` are
+    /// rejected.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub workers_only: bool,
 }
@@ -77,12 +80,12 @@ impl ApproveNode {
         self.finish(state, former.as_ref().unwrap_or(&self.node), is_there)
     }
 
-    /// `is_there`: the machine has left no probe unanswered.
+    /// Completes the approval. `is_there` is true if the machine has no unanswered probe.
     fn finish(&self, state: &mut State, id: &NodeId, is_there: bool) -> Result<(), Refusal> {
         state.bind_lasting_key(id);
         if is_there {
-            // Its agent has not attached yet, and must not count as silent to those that waited
-            // beside it.
+            // The agent has not connected yet, and similar pending machines must not treat the node
+            // as unresponsive.
             state.note_answer(id);
         }
         let facts = state.node(id)?.facts.clone();
@@ -101,7 +104,8 @@ impl ApproveNode {
         Err(Refusal::NeedsAdministrator(why.into()))
     }
 
-    /// Without force, a machine may replace at most one node, and only one that is not attached.
+    /// Checks that the machine replaces at most one node, and only a disconnected one, unless
+    /// `force` is set.
     fn check_loss(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
         let replaced: Vec<&Node> = replaced.iter().filter_map(|id| state.nodes.get(id)).collect();
         self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
@@ -131,9 +135,9 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// The removed node that the machine will become again. For a cluster's only control plane this
-    /// happens even without `undo`: a new join would need a reset, which would delete the cluster's
-    /// data.
+    /// Returns the removed node that the machine resumes as, if any. For a cluster's only control
+    /// plane this happens even without `undo`: a new join would need a reset, which would delete
+    /// the cluster's data.
     fn undone<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = "is for a machine that had joined, was removed, and still has its keys, while its pool and name are free";
@@ -156,7 +160,8 @@ impl ApproveNode {
         }
     }
 
-    /// Checks that the record is still what the operator saw. Returns the suggested place.
+    /// Checks that the record still matches what the user reviewed. Returns the suggested
+    /// placement.
     fn check_seen<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
             return Err(Refusal::SeenDiffers { what: "the key fingerprint".into() });
@@ -177,8 +182,8 @@ impl ApproveNode {
         Ok(suggested.as_ref())
     }
 
-    /// The machine's place. The operator's choices come first; the suggestion fills the rest, as
-    /// far as it does not contradict them.
+    /// Determines the machine's placement. The user's choices take precedence, and the suggestion
+    /// fills in the rest where it is consistent with them.
     fn place(&self, state: &State, suggested: Option<Suggestion>) -> Result<Placement, Refusal> {
         let cluster = self.cluster.clone().or_else(|| suggested.as_ref().map(|to| to.cluster.clone()));
         let Some(cluster) = cluster.or_else(|| only_cluster(state)) else {
@@ -186,7 +191,8 @@ impl ApproveNode {
         };
         let spec = &state.cluster(&cluster)?.spec;
         let suggested = suggested.filter(|to| to.cluster == cluster);
-        // A machine that only looks like a control plane must not be suggested as another one.
+        // A machine that only shares hardware identifiers with a control plane must not be
+        // suggested as another control plane.
         let holder = suggested.as_ref().and_then(|to| state.node_named(&cluster, to.name.as_ref()?));
         let suggested = suggested.filter(|_| !(self.beside && holder.is_some_and(Node::is_control_plane)));
         let listed = self.name.as_ref().and_then(|name| spec.named_node(name)).map(|(pool, _)| pool.name.clone());
@@ -211,8 +217,8 @@ impl ApproveNode {
         Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
     }
 
-    /// The nodes that the machine replaces. Refuses if there are any and the operator did not ask
-    /// for that.
+    /// Returns the nodes that the machine replaces. Fails if there are any and `replace` is not
+    /// set.
     fn replaced(&self, state: &State, node: &Node, to: &Placement) -> Result<Vec<NodeId>, Refusal> {
         let mut replaced: Vec<NodeId> = Vec::new();
         for (what, other) in state.twins(&node.facts).into_iter().filter(|_| !self.beside) {
@@ -237,16 +243,16 @@ impl ApproveNode {
 }
 
 impl State {
-    /// What has to be done before another machine can replace this node; `None` if nothing.
+    /// Returns what must be done before another machine can replace this node, or `None` if the
+    /// node can be replaced now.
     pub fn why_not_replaceable(&self, id: &NodeId) -> Option<String> {
         let Err(Refusal::WrongPhase { problem, .. }) = check_replaceable(self, id) else { return None };
         Some(problem)
     }
 }
 
-/// A joined control plane has an etcd member, which must leave etcd before the node is replaced. If
-/// the leader can list the members, it checks that. Otherwise an operator confirms it by removing
-/// the node.
+/// Checks that a node has no etcd member left, which is required before it is replaced. If the
+/// leader cannot list the members, a user confirms this by removing the node.
 fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let Some(place) = node.placement().filter(|place| place.role == Role::ControlPlane && may_be_in_etcd(state, node))
@@ -275,8 +281,8 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     Err(Refusal::WrongPhase { phase: node.phase, problem })
 }
 
-/// Whether the node may have an etcd member. False if it was switched off before its turn to join
-/// etcd. A record from a backup may not know that its turn came.
+/// Checks whether the node may have an etcd member. Returns `false` if the node was powered off
+/// before its turn to join etcd. A record from a backup may predate that turn.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Job| step.state != JobState::Waiting || step.released_to.is_some();
     let has_permit =

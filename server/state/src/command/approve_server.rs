@@ -6,13 +6,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// An operator approves a server as a learner, naming the key fingerprint that was compared.
+/// Approves a pending server as a learner, if its key matches the fingerprint that the user
+/// verified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApproveServer {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// The fingerprint that was compared.
+    /// The key fingerprint that the user verified.
     pub fingerprint: Digest,
 }
 

@@ -8,16 +8,16 @@ use crate::{
     state::Context,
 };
 
-/// Asks a control plane for a snapshot of its cluster's etcd. One that was asked for earlier, and is no
-/// longer under way, counts as failed.
+/// Requests an etcd snapshot from a control plane. An earlier request that is no longer in progress
+/// counts as failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BeginSnapshot {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The control plane that takes it.
+    /// The control plane that takes the snapshot.
     pub node: NodeId,
-    /// A new key pair, for this snapshot alone.
+    /// A new key pair that is used only for this snapshot.
     pub key: SnapshotKey,
 }
 

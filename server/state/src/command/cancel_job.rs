@@ -3,14 +3,14 @@ use serde::{Deserialize, Serialize};
 use super::order_job::check_role;
 use crate::{JobId, Reason, Refusal, State, record::JobState, state::Context};
 
-/// An operator takes an order back, and with it those that come after it. No program on a machine
-/// is stopped by this: a job that runs is cancelled only while its agent is away.
+/// Cancels a user-requested job and the jobs that depend on it. This never stops a process on a
+/// machine: a running job can be cancelled only while its agent is disconnected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CancelJob {
-    /// The job.
+    /// The job to cancel.
     pub job: JobId,
-    /// The operator has the role `administer`.
+    /// Whether the user has the role `administer`.
     pub by_administrator: bool,
 }
 

@@ -8,14 +8,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A voter reports the hash of its state changes up to a log entry. Once a majority has reported
-/// the same hash, any server with another one is wrong and stops.
+/// Records a voter's hash of its state changes in one window of the log. Once a quorum has reported
+/// the same hash, any server with a different hash has diverged and stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareState {
-    /// The voter.
+    /// The ID of the reporting voter.
     pub server: u64,
-    /// The last entry of the window.
+    /// The index of the last log entry in the window.
     pub index: u64,
     /// The hash of the state's changes in the window.
     pub seen: Digest,
@@ -30,8 +30,8 @@ impl CompareState {
         let oldest = state.comparisons.keys().next().copied();
         let is_full = state.comparisons.len() >= limits::COMPARISONS_KEPT;
         if is_full && oldest.is_some_and(|oldest| self.index < oldest) {
-            // This voter is several windows late. When it has caught up, it compares itself with
-            // the windows that are kept.
+            // This voter is several windows behind. Once it has caught up, it compares itself with
+            // the retained windows.
             return Ok(());
         }
         let voters: BTreeSet<u64> = state.servers_that_are(ServerStanding::Voter).map(|server| server.id).collect();
@@ -49,7 +49,7 @@ impl CompareState {
     }
 }
 
-/// Emits each event once: a server differs from the majority, or there is no majority.
+/// Emits an event, once, when a server diverges from the quorum or when no hash has a quorum.
 fn tell(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
         let text = format!(

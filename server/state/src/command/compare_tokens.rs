@@ -8,14 +8,15 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Records how the Secrets of a cluster differ from Muster's token records. Only new
-/// differences cause an event. A difference that no longer fits the token's state is ignored.
+/// Records drift between a cluster's bootstrap token Secrets and Muster's records. Only new
+/// differences cause an event. A difference that is inconsistent with the token's current state is
+/// ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareTokens {
     /// The cluster.
     pub cluster: ClusterId,
-    /// By token; `None`: its Secret is as its record says.
+    /// The difference for each token, or `None` if its Secret matches the record.
     pub tokens: BTreeMap<TokenId, Option<TokenDifference>>,
 }
 
@@ -49,7 +50,7 @@ impl CompareTokens {
     }
 }
 
-/// Whether that difference is possible in the token's current state.
+/// Checks whether a difference is possible in the token's current state.
 fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms: u64) -> bool {
     match differs {
         None => token.state == BootstrapTokenState::Present,
@@ -60,8 +61,8 @@ fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms:
     }
 }
 
-/// Gives up a useless token if no node has been instructed to join with it; its node then gets
-/// another. A node that has been instructed must continue with it.
+/// Discards an unusable token if its node has not been instructed to join with it, so that the node
+/// gets a new one. A node that was already instructed must continue with its token.
 fn give_up(state: &mut State, node: Option<&NodeId>, id: &TokenId, context: Context) {
     let waits = node.and_then(|id| state.nodes.get(id)).is_some_and(|node| node.steps.is_empty());
     let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };

@@ -8,27 +8,26 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Registers an enrolment token by its public key. The token itself never leaves the operator's
-/// command line.
+/// Registers an enrolment token by its public key. The token's secret never leaves the user's CLI.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateEnrolmentToken {
-    /// Public part.
+    /// The token's public ID.
     pub id: TokenId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the token's public key.
     pub key_sha256: Digest,
-    /// The cluster it is for.
+    /// The cluster that the token enrols machines into.
     pub cluster: ClusterId,
-    /// The pool; may be empty where the node's name says it.
+    /// The pool. May be empty if `node_name` determines it or the cluster has only one pool.
     pub pool: String,
-    /// The one node it admits.
+    /// The node name that the token is bound to, if any.
     pub node_name: Option<NodeName>,
-    /// Machines it is for.
+    /// The selector that a machine must match to use the token.
     pub selector: Selector,
-    /// Lifetime, milliseconds.
+    /// The token's lifetime, in milliseconds.
     pub ttl_ms: u64,
-    /// How many machines it admits. A token for one node admits that machine again each time it
-    /// comes back without its keys.
+    /// The number of machines that the token admits. A token that is bound to a node uses one each
+    /// time that machine enrols again after losing its keys.
     pub uses: u32,
 }
 
@@ -71,7 +70,7 @@ impl CreateEnrolmentToken {
         Ok(())
     }
 
-    /// Makes the record; everything was checked.
+    /// Stores the token. The caller must have validated the command.
     pub(crate) fn insert(self, pool: String, state: &mut State, context: Context) {
         let whom = self.node_name.as_ref().map_or_else(|| format!("pool {pool}"), |name| format!("node {name}"));
         state.event(

@@ -6,17 +6,17 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Registers a token with which one server may ask to join, by its public key. The token itself
-/// never leaves the operator's command line. It admits nobody: an operator approves the server
-/// after that.
+/// Registers a token, by its public key, with which one server can request to join. The token's
+/// secret never leaves the user's CLI. The token alone grants no access: a user must still approve
+/// the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateServerToken {
-    /// Public part.
+    /// The token's public ID.
     pub id: TokenId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the token's public key.
     pub key_sha256: Digest,
-    /// Lifetime, milliseconds.
+    /// The token's lifetime, in milliseconds.
     pub ttl_ms: u64,
 }
 

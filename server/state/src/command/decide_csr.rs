@@ -10,27 +10,28 @@ use crate::{
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Decides on a certificate request of a cluster, before the decision is submitted there. A
-/// repeated request is judged again, because its node may have been locked meanwhile.
+/// Records the decision on a cluster's certificate signing request (CSR), before the decision is
+/// submitted to the cluster. A repeated CSR is evaluated again, because its node may have been
+/// locked in the meantime.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DecideCsr {
     /// The cluster.
     pub cluster: ClusterId,
-    /// uid of the request's object.
+    /// The UID of the CSR object.
     pub uid: String,
-    /// Its name.
+    /// The name of the CSR object.
     pub name: String,
-    /// SHA-256 of the PKCS#10.
+    /// The SHA-256 of the PKCS#10 request.
     pub digest: Digest,
-    /// The content of the certificate request.
+    /// The content of the CSR.
     pub claim: CsrClaim,
 }
 
 impl DecideCsr {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<CsrDecision, Refusal> {
         let cluster = state.cluster(&self.cluster)?.id.clone();
-        // The name is validated because it appears in commands that people paste.
+        // Validate the name, because it appears in shell commands that users paste.
         muster_cluster::names::check_subdomain(&self.name).map_err(|problem| Refusal::invalid("name", problem))?;
         if self.uid.is_empty() || self.uid.len() > limits::CLAIM_MAX {
             return Err(Refusal::invalid("uid", "must be 1 to 256 characters"));
@@ -72,8 +73,8 @@ impl DecideCsr {
     }
 
     fn of_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
-        // A thief can send requests as long as the token authenticates, so only the first few cause
-        // events.
+        // An attacker can send requests as long as the token authenticates, so only the first few
+        // cause events.
         let noted = state.nodes.get_mut(id).map_or(Noted::Nothing, |node| note(&mut node.requests, judged));
         if noted == Noted::News {
             let (warning, reason) = word(&judgement.decision);
@@ -84,8 +85,8 @@ impl DecideCsr {
             }
         }
         end_held(state, judgement);
-        // The node is not locked: a kubelet that restarts without a certificate also submits a
-        // second request, with a new key.
+        // Do not lock the node: a kubelet that restarts without a certificate also submits a second
+        // request, with a new key.
         if judgement.stolen {
             judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
         }
@@ -94,8 +95,8 @@ impl DecideCsr {
         }
     }
 
-    /// Records the decision on a request from a join line for one name. A
-    /// stolen token is revoked, and an event warns of it.
+    /// Records the decision on a CSR from a join command that is bound to a node name. Revokes a
+    /// stolen token and emits a warning.
     fn of_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
         let cluster = Some(token.cluster.clone());
@@ -136,8 +137,8 @@ impl DecideCsr {
     }
 }
 
-/// Emits an event about a request that came without a machine's token, unless there were too many
-/// within a minute.
+/// Emits an event about a CSR that was not made with a node's token, subject to a per-minute rate
+/// limit.
 fn tell(
     state: &mut State,
     id: &ClusterId,
@@ -163,14 +164,14 @@ fn tell(
     }
 }
 
-/// Whether the token's other requests exist and are all still held. The token was then revoked for
-/// one of them, and the theft has not been reported yet.
+/// Checks whether the token has other CSRs and all of them are still held. In that case the token
+/// was revoked for one of them, and the theft has not been reported yet.
 fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
     let mut others = token.requests.iter().filter(|seen| seen.uid != uid);
     others.clone().any(|seen| seen.hold.is_waiting()) && others.all(|seen| seen.hold.is_waiting())
 }
 
-/// Whether the event is a warning, and its reason.
+/// Returns whether the event for a decision is a warning, and the event's reason.
 fn word(decision: &CsrDecision) -> (bool, Reason) {
     match decision {
         CsrDecision::Deny(_) => (true, Reason::CsrDenied),
@@ -179,7 +180,7 @@ fn word(decision: &CsrDecision) -> (bool, Reason) {
     }
 }
 
-/// Revokes the token of a held request once the request has settled.
+/// Revokes the token of a held CSR once its grace period has ended.
 fn end_held(state: &mut State, judgement: &Judgement) {
     if judgement.hold == Hold::TokenRevoked {
         judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
@@ -188,11 +189,11 @@ fn end_held(state: &mut State, judgement: &Judgement) {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Noted {
-    /// The request was already known, or there is no room for it.
+    /// The CSR was already recorded, or the limit of recorded CSRs is reached.
     Nothing,
-    /// A known, held request has moved to the next stage of its hold.
+    /// A recorded CSR has moved to the next stage of its hold.
     Step,
-    /// A new request or decision, which deserves an event.
+    /// The CSR or the decision is new, and causes an event.
     News,
 }
 
@@ -212,8 +213,8 @@ fn note(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> Noted {
         return Noted::Nothing;
     }
     let own = |seen: &JudgedRequest| seen.token == judged.token;
-    // Requests for the kubelet's serving certificate recur for ever, so the newest are kept. For a
-    // token, the first ones are kept.
+    // CSRs for the kubelet's serving certificate recur indefinitely, so keep the newest. For a
+    // token, keep the first ones.
     if requests.iter().filter(|seen| own(seen)).count() >= limits::REQUESTS_KEPT {
         if judged.token.is_some() {
             return Noted::Nothing;

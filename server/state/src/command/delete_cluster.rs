@@ -7,22 +7,22 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Forgets a cluster with all that belongs to it: nodes, permits, tasks, bootstrap tokens, its link
-/// and the keys of its authorities. Its enrolment tokens are revoked. Its name is free, and its
-/// machines may enrol again. Does nothing to the machines or to the cluster itself.
+/// Deletes a cluster's record with its nodes, permits, tasks, bootstrap tokens, link and CA keys,
+/// and revokes its enrolment tokens. The name becomes available, and the machines can enrol again.
+/// The machines and the running cluster are not changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeleteCluster {
     /// The cluster.
     pub id: ClusterId,
-    /// Even while agents of its nodes are attached.
+    /// Whether to delete the cluster even while agents of its nodes are connected.
     pub force: bool,
-    /// Why; kept in the events.
+    /// The reason, which is recorded in an event.
     pub reason: String,
 }
 
 impl DeleteCluster {
-    /// Whether it would be refused now; changes nothing.
+    /// Checks whether the command would be accepted now, without changing the state.
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         let name = state.cluster(&self.id)?.spec.name.clone();
         let attached: Vec<&Node> = state.nodes_of(&self.id).filter(|node| node.attached.is_some()).collect();
@@ -43,8 +43,7 @@ impl DeleteCluster {
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
         super::sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
-        // Revoked rather than deleted, so that a machine with such a token is told why it is
-        // refused.
+        // Revoke instead of deleting, so that a machine with such a token gets a specific error.
         let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);
         tokens.for_each(|token| token.revoked_ms = token.revoked_ms.or(Some(context.now_ms)));
         for node in nodes {

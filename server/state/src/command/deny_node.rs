@@ -2,14 +2,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{NodeId, Reason, Refusal, State, limits, record::Standing, state::Context};
 
-/// Denies a pending machine. Its key is refused from now on, and no pool token admits it with
-/// another key.
+/// Denies a pending machine. Its key is rejected from now on, and no pool token admits the machine
+/// with another key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DenyNode {
-    /// The machine.
+    /// The pending machine.
     pub node: NodeId,
-    /// Why; shown on the machine's console.
+    /// The reason, which is shown on the machine's console.
     pub reason: String,
 }
 

@@ -3,17 +3,17 @@ use serde::{Deserialize, Serialize};
 use super::remove_etcd_member::decide;
 use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
 
-/// Muster's own decision to remove what a failed join left in etcd: a learner that never started,
-/// at the address of the permit's holder, whose machine was reset or whose node was removed. Any
-/// other member is removed only by an operator.
+/// Schedules the automatic removal of an etcd learner that a failed join left behind. The learner
+/// must never have started and must have the address of the permit holder, whose machine was reset
+/// or whose node was removed. Only a user can remove any other member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropEtcdLearner {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Id of the member, hex.
+    /// The etcd member ID, in hex.
     pub member: String,
-    /// The peer URL it was seen with.
+    /// The peer URL with which the member was observed.
     pub peer_url: String,
 }
 

@@ -5,12 +5,12 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Drops all copies of a data key that no longer encrypts anything. Secrets under it in old logs
-/// and snapshots can then be decrypted only by somebody who already had the key.
+/// Deletes all copies of a data key that no longer encrypts any secret. Secrets in old logs and
+/// snapshots can then be decrypted only by someone who already had the key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEpoch {
-    /// The epoch.
+    /// The epoch of the data key to delete.
     pub epoch: u32,
 }
 
@@ -29,7 +29,7 @@ impl EndEpoch {
             return Err(Refusal::Epoch(format!("{left} secrets are still sealed with data key {epoch}")));
         }
         let holders = state.fleet.as_mut().and_then(|fleet| fleet.epochs.remove(&epoch)).unwrap_or_default();
-        // Wake the holders, so that they forget it too.
+        // Notify the servers that hold the key, so that they discard it too.
         state.changes.extend(holders.into_keys().map(Change::Server));
         state.event(false, Reason::EpochEnded, format!("nothing is sealed with data key {epoch} any more"), None, None);
         state.changes.push(Change::Fleet);

@@ -2,17 +2,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Reason, Refusal, State, limits, state::Context};
 
-/// Records that an etcd member could not be removed, because etcd refused or was unreachable. The
-/// removal must be decided again. A successful removal needs no command: the next member list shows
-/// it.
+/// Records that an etcd member could not be removed, because etcd rejected the request or was
+/// unreachable. The removal must then be requested again. A successful removal needs no command,
+/// because the next member list shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEtcdRemoval {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Id of the member, hex.
+    /// The etcd member ID, in hex.
     pub member: String,
-    /// Why the member was not taken out, as a sentence.
+    /// The reason why the member was not removed.
     pub problem: String,
 }
 

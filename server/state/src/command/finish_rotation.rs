@@ -6,7 +6,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends a CA rotation: certificates of the former authorities are no longer accepted.
+/// Completes a CA rotation. Certificates issued by the previous CAs are no longer accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FinishRotation {}
@@ -17,8 +17,8 @@ impl FinishRotation {
         let behind: Vec<NodeId> = state.nodes_behind().map(|node| node.id.clone()).collect();
         let Some(former) = state.fleet.as_mut().and_then(|fleet| fleet.former.take()) else { return Ok(()) };
         let is_former = |certificate: &mut Certificate| certificate.chain.get(1) == former.intermediates.get("node");
-        // Drop the stored certificates of the former CA, so that a machine that proves its key
-        // again gets a valid one.
+        // Drop stored certificates of the previous CA, so that a machine that enrols again gets a
+        // valid one.
         for id in &behind {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             node.identity.certificate.take_if(is_former);

@@ -6,7 +6,7 @@ use crate::{
     version::{Upgrade, Version},
 };
 
-/// Activates the newest state version that all servers know. After that no server can be
+/// Activates the newest state version that all servers support, after which no server can be
 /// downgraded. Replies with the active version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -3,16 +3,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Reason, Refusal, State, state::Context};
 
-/// Sets a cluster's Kubernetes version to what its control planes run. Machines that were held back
-/// are judged again.
+/// Sets the Kubernetes version in a cluster's spec to the version that its control planes run.
+/// Nodes that failed preflight are evaluated again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FollowVersion {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The revision of its spec that the proposer saw.
+    /// The spec revision that the proposer read.
     pub revision: u64,
-    /// Such as `v1.36.2`.
+    /// The Kubernetes version, such as `v1.36.2`.
     pub version: String,
 }
 

@@ -6,24 +6,24 @@ use crate::{
     state::Context,
 };
 
-/// Takes a permit from its holder by an operator's word: for a machine that is gone and of which no
-/// evidence will come. Names the holder that the operator saw. Refused while its agent is attached.
-/// What it does on its machine is not stopped.
+/// Force-releases a permit that is held by a permanently unreachable node. Rejected while the
+/// holder's agent is connected, or if the holder has changed. Work that is running on the holder's
+/// machine is not stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FreePermit {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The serial step that the permit allows.
+    /// The kind of permit to release.
     pub kind: PermitKind,
-    /// Who was seen to hold it.
+    /// The node that the user expects to hold the permit.
     pub holder: NodeId,
-    /// Why; kept in the events.
+    /// The reason, which is recorded in an event.
     pub reason: String,
 }
 
 impl FreePermit {
-    /// Whether it would be refused now; changes nothing.
+    /// Checks whether the command would be accepted now, without changing the state.
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         if state.permit(cluster, self.kind).holder.as_ref() != Some(&self.holder) {
@@ -67,8 +67,8 @@ impl FreePermit {
     }
 }
 
-/// Withdraws an init that has not begun. Another node will initialise the cluster, so this one
-/// would wait for the permit for ever. A running init ends with its report.
+/// Withdraws an init step that has not started. Another node will initialise the cluster, so this
+/// one would wait for the permit forever. A running init step ends with its report.
 fn withdraw_init(state: &mut State, holder: &NodeId) {
     let Some(node) = state.nodes.get_mut(holder) else { return };
     if node.current_step().is_some_and(|step| step.kind == JobKind::Init && step.state == JobState::Waiting) {

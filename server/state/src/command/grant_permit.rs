@@ -7,16 +7,16 @@ use crate::{
     state::Context,
 };
 
-/// Gives a free permit to a node for its coming (`init`) or current (`etcd-join`) attempt. Its
-/// holder may get it again for a later attempt of its own.
+/// Grants a free permit to a node for its next (`init`) or current (`etcd-join`) attempt. The
+/// holder can be granted the permit again for a later attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantPermit {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The serial step that the permit allows.
+    /// The kind of permit to grant.
     pub kind: PermitKind,
-    /// To whom.
+    /// The node that receives the permit.
     pub node: NodeId,
 }
 
@@ -58,7 +58,7 @@ impl GrantPermit {
         Ok(())
     }
 
-    /// Why that node can't have it now.
+    /// Returns why the node cannot be granted the permit now, if there is a reason.
     fn problem(&self, state: &State, node: &Node) -> Option<&'static str> {
         let is_candidate =
             node.placement().is_some_and(|place| place.cluster == self.cluster && place.role == Role::ControlPlane);
@@ -87,8 +87,8 @@ impl GrantPermit {
     }
 }
 
-/// The addresses where the node's etcd would listen. The permit keeps them, in case the node is
-/// removed.
+/// Returns the addresses on which the node's etcd would listen. They are stored in the permit in
+/// case the node is removed.
 fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String> {
     let addresses = state.clusters.get(cluster).map(|cluster| etcd::addresses(cluster, node)).unwrap_or_default();
     addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()

@@ -8,14 +8,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives a future voter the data keys of all epochs, each sealed to the key that an operator
-/// approved.
+/// Gives a server that is being promoted to voter the data keys of all epochs, each sealed to the
+/// server's approved key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HandDataKeys {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// Sealed data keys by epoch.
+    /// The sealed data keys, by epoch.
     pub keys: BTreeMap<u32, Bytes>,
 }
 
@@ -39,7 +39,7 @@ impl HandDataKeys {
         keys.values().try_for_each(check_copy)?;
         let mut given = 0;
         for (copies, (_, sealed)) in fleet.epochs.values_mut().zip(keys) {
-            // Keep an existing copy: the server can decrypt it, so a new one would be no better.
+            // Keep an existing copy, which the server can already decrypt.
             copies.entry(id).or_insert_with(|| {
                 given += 1;
                 sealed

@@ -8,15 +8,15 @@ use crate::{
     state::Context,
 };
 
-/// Starts a node's next attempt with these steps. Replies with its number.
+/// Starts a node's next join attempt with the given steps. Replies with the attempt number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Instruct {
     /// The node.
     pub node: NodeId,
-    /// In order.
+    /// The steps of the attempt, in order.
     pub steps: Vec<JobKind>,
-    /// The bootstrap token made for it; absent for the first control plane.
+    /// The bootstrap token that was created for the node. `None` for the first control plane.
     pub token: Option<TokenId>,
     /// Whether a voter issues the kubelet's client certificate before the join.
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -29,7 +29,8 @@ impl Instruct {
         node.check_unlocked()?;
         self.problem(state, node, context)
             .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() }))?;
-        // A token made before the node was chosen as the first control plane is no longer needed.
+        // A token created before the node was chosen as the first control plane is no longer
+        // needed.
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
         let pool = node.placement().and_then(|place| state.clusters.get(&place.cluster)?.spec.pool(&place.pool));
         let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
@@ -37,7 +38,7 @@ impl Instruct {
             token.kubelet_certificates = self.certify_kubelet.then_some(0);
         }
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
-        // A kubelet that finds its Node there leaves its labels and taints as they are.
+        // A kubelet whose Node already exists does not change the Node's labels and taints.
         if !node.is_returning() || node.attempt == 0 {
             node.labelling = labelling;
         }
@@ -51,12 +52,12 @@ impl Instruct {
         idle.iter().for_each(|token| state.end_bootstrap_token(token));
         state.node_event(false, Reason::Instructed, format!("attempt {attempt} starts"), &self.node);
         state.touch(&self.node);
-        // Waiting nodes may still show that no control plane is left, so refresh them.
+        // Waiting nodes may still show the message that no control plane is left, so refresh them.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(attempt)
     }
 
-    /// Why the node can't be instructed now.
+    /// Returns why the node cannot start an attempt now, if there is a reason.
     fn problem(&self, state: &State, node: &Node, context: Context) -> Option<&'static str> {
         let Some(place) = node.placement() else { return Some("it has not been admitted") };
         if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.is_proven() {
@@ -95,7 +96,7 @@ impl Instruct {
         })
     }
 
-    /// Whether the steps make a member of that role, and their ids are unique.
+    /// Checks whether the steps form a complete join for the role, and have unique IDs.
     fn fits_role(&self, role: Role) -> bool {
         let for_role = |kind: &JobKind| {
             let is_for_any = matches!(kind, JobKind::WaitReady | JobKind::Reset);

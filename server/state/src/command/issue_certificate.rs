@@ -6,15 +6,17 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Stores the certificate for a key. The first one wins: the reply is the stored certificate, and
-/// that is the one to hand out. An expired one is replaced, for a machine that was off for days and
-/// proves its key again. So is one that was dated by a clock that was ahead.
+/// Stores the certificate for a node's key, unless one is already stored. Replies with the stored
+/// certificate, which is the one to send to the node.
+///
+/// An expired certificate is replaced, for a machine that was powered off for days and enrols
+/// again. So is a certificate that was dated by a clock that was ahead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueCertificate {
     /// The node.
     pub node: NodeId,
-    /// The key it was issued for: the current or the next one.
+    /// The key that the certificate was issued for: the node's current or next key.
     pub key: Digest,
     /// The signed certificate.
     pub certificate: Certificate,
@@ -40,8 +42,8 @@ impl IssueCertificate {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         };
         let has_run_out = slot.take_if(|stored| stored.not_after_ms <= wall_ms).is_some();
-        // All have the same lifetime, so one that outlasts a new one is not valid yet. Half of the
-        // tolerance leaves room for the time between signing and this command.
+        // All certificates have the same lifetime, so one that expires after a new one is not valid
+        // yet. Half the clock tolerance allows for the delay between signing and this command.
         slot.take_if(|stored| {
             stored.not_after_ms.saturating_sub(self.certificate.not_after_ms) > CLOCK_TOLERANCE_MS / 2
         });

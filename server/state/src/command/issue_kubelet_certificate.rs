@@ -2,9 +2,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, NodeId, NodeName, Refusal, State, limits, state::Context};
 
-/// Authorises one client certificate for the kubelet of a node that is starting its join. A voter
-/// opens the cluster's CA key only after this has committed, and this is the audit record. Replies
-/// with the node's name, from which the voter builds the subject.
+/// Authorises and audits one client certificate for the kubelet of a node that is starting its
+/// join. A voter unseals the cluster's CA key only after this command is committed. Replies with
+/// the node's name, from which the voter builds the subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueKubeletCertificate {

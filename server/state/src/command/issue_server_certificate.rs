@@ -6,14 +6,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Stores the certificate of an approved server. The first one wins: the reply is the stored
-/// certificate, and that is the one to hand out. An expired one is replaced.
+/// Stores the certificate of an approved server, unless an unexpired one is already stored. Replies
+/// with the stored certificate, which is the one to send to the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueServerCertificate {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// The key it was issued for.
+    /// The key that the certificate was issued for.
     pub key: Digest,
     /// The signed certificate.
     pub certificate: Certificate,

@@ -2,18 +2,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::{NodeId, Reason, Refusal, State, facts::Finding, limits, state::Context};
 
-/// The check under which the server's own verdict is shown.
+/// The check name of the finding that the server itself adds to a preflight report.
 pub(crate) const JUDGED: &str = "Server";
 
-/// The verdict on a preflight report. No secret is sent to a node before it passes.
+/// Records whether a node's preflight report passes. No secret is sent to a node before it passes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JudgePreflight {
     /// The node.
     pub node: NodeId,
-    /// The report that was judged.
+    /// The revision of the report that was evaluated.
     pub revision: u64,
-    /// What holds the node back beyond its own findings (version skew, clock); empty: nothing.
+    /// A blocking problem that the server found, such as version skew or a wrong clock. Empty if
+    /// there is none.
     pub problem: String,
 }
 
@@ -34,7 +35,7 @@ impl JudgePreflight {
         node.preflight_passed = passed;
         node.preflight_judged = self.revision;
         if before == (node.preflight.clone(), node.preflight_judged, node.preflight_passed) {
-            // The verdict has not changed, so no watcher is woken.
+            // The result has not changed, so no watcher is woken.
             return Ok(());
         }
         if passed {
@@ -48,7 +49,7 @@ impl JudgePreflight {
     }
 }
 
-/// Puts the server's own finding first and says whether nothing holds the machine back.
+/// Replaces the server's finding, which is listed first. Returns `true` if no finding is fatal.
 fn judge(findings: &mut Vec<Finding>, problem: &str) -> bool {
     findings.retain(|finding| finding.check != JUDGED);
     let is_fit = !findings.iter().any(|finding| finding.fatal);

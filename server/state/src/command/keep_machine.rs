@@ -7,12 +7,13 @@ use crate::{
     upkeep::is_of_machine,
 };
 
-/// Gives a machine the task to set again what an upgrade or a renewal took from it. Replies with
-/// the number of its job. Unlike other tasks it can't go to another machine.
+/// Creates a task that restores the settings that an upgrade or a certificate renewal reverted on a
+/// machine. Replies with the job number. Unlike other tasks, this one cannot be reassigned to
+/// another machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeepMachine {
-    /// The machine.
+    /// The node to reconcile.
     pub node: NodeId,
 }
 

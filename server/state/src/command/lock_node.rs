@@ -6,13 +6,14 @@ use crate::{
     state::Context,
 };
 
-/// Locks a node: it gets no more instructions until it is unlocked. The first reason is kept.
+/// Locks a node, so that it receives no instructions until it is unlocked. If the node is already
+/// locked, the original reason is kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LockNode {
     /// The node.
     pub node: NodeId,
-    /// Why, in a sentence.
+    /// The reason for the lock.
     pub reason: String,
 }
 
@@ -35,16 +36,16 @@ pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
 
-/// The cluster whose other nodes are affected when this one is locked: they wait for permits
-/// of control planes. `None` for a worker, whose lock affects nobody else; a cluster has
-/// thousands of them.
+/// Returns the node's cluster if the node is a control plane, whose lock affects other nodes that
+/// wait for permits. Returns `None` for a worker, whose lock affects no other node; a cluster can
+/// have thousands of workers.
 pub(super) fn led_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;
     Some(place.cluster.clone())
 }
 
-/// Locks a node whose key was copied. Its bootstrap token is revoked too, because the thief may
-/// hold it.
+/// Locks a node whose key was copied. Also revokes its bootstrap token, which the attacker may
+/// have.
 pub(super) fn lock_as_copied(state: &mut State, id: &NodeId, reason: &str) {
     let token = state.nodes.get(id).and_then(|node| node.bootstrap_token.clone());
     token.iter().for_each(|token| state.end_bootstrap_token(token));

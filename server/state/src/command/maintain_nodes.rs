@@ -12,34 +12,38 @@ use crate::{
     state::Context,
 };
 
-/// Names in an event or an audit record; the others are counted.
+/// The maximum number of node names listed in an event or an audit record. The rest are only
+/// counted.
 const NAMES_MAX: usize = 20;
 
-/// An operator has machines drained, rebooted, uncordoned, or left out of an upgrade: all or none.
+/// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The command applies to all
+/// given nodes or to none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaintainNodes {
-    /// The machines.
+    /// The target nodes.
     pub nodes: BTreeSet<NodeId>,
-    /// What is done with each.
+    /// The action to perform on each node.
     pub action: NodeAction,
-    /// Pods without a controller are evicted too.
+    /// Whether to also evict Pods that have no controller.
     pub force: bool,
-    /// They wait for no budget, pause or failure of another machine.
+    /// Whether to start immediately, ignoring the pool's budget, pauses and failures of other
+    /// nodes.
     pub now: bool,
 }
 
-/// What an operator can ask for a machine.
+/// A maintenance action that a user can request for a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum NodeAction {
-    /// Cordon it and evict its Pods. It stays so.
+    /// Cordons the node and evicts its Pods. The node stays cordoned.
     Drain,
-    /// Drain it, reboot it, and uncordon it unless it was drained before.
+    /// Drains and reboots the node, then uncordons it unless it was already drained.
     Reboot,
-    /// Take a drain or a reboot back, and lift Muster's cordon.
+    /// Cancels a drain or a reboot, and removes Muster's cordon.
     Uncordon,
-    /// Leave a worker out of the upgrade that runs, and out of its pool's budget meanwhile.
+    /// Excludes a worker from the running upgrade, and from its pool's budget until the upgrade
+    /// ends.
     Skip,
 }
 
@@ -108,7 +112,8 @@ impl MaintainNodes {
         match (self.action, &mut own.turn) {
             (NodeAction::Drain, Some(turn)) if turn.step != Step::Uncordoning => {
                 (turn.stays, turn.force) = (true, turn.force || force);
-                // Pods may have come since, or have been left without `force`.
+                // Drain again: new Pods may have arrived, or an earlier drain without `force` may
+                // have left some.
                 if turn.step == Step::Held {
                     turn.enter(Step::Draining, now_ms);
                 }
@@ -121,7 +126,8 @@ impl MaintainNodes {
             (NodeAction::Uncordon, turn) => {
                 let turn = turn.get_or_insert_with(|| Turn::new(Purpose::Drain, Step::Held, now_ms));
                 let was_at_work = turn.is_at_work();
-                // A reboot that the machine asks for does not begin again at once.
+                // Prevent a reboot that the machine reports as required from starting again
+                // immediately.
                 own.rebooted_ms = if is_rebooting(turn) { now_ms } else { own.rebooted_ms };
                 turn.purpose = if turn.step == Step::Uncordoning { turn.purpose } else { Purpose::Drain };
                 turn.enter(Step::Uncordoning, now_ms);
@@ -143,7 +149,7 @@ impl MaintainNodes {
         }
     }
 
-    /// What is asked for whom, for events and the audit log.
+    /// Describes the action and its nodes, for events and the audit log.
     pub(crate) fn words(&self, state: &State) -> String {
         let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
         let names: Vec<String> = self.nodes.iter().take(NAMES_MAX).map(name).collect();

@@ -6,20 +6,20 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Records a bootstrap token that the proposer minted. One live token per node, and per name of a
-/// join line.
+/// Records a bootstrap token that the proposer generated. Each node, and each node name of a join
+/// command, has at most one live token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MintBootstrapToken {
-    /// Public part.
+    /// The token's public ID.
     pub id: TokenId,
-    /// The cluster it is for.
+    /// The cluster that the token belongs to.
     pub cluster: ClusterId,
     /// The node or join command that the token is for.
     pub purpose: Purpose,
-    /// The secret part, sealed.
+    /// The token's secret, sealed.
     pub secret: SealedSecret,
-    /// Lifetime from the moment it is applied, milliseconds.
+    /// The token's lifetime in milliseconds, counted from when its Secret is created.
     pub ttl_ms: u64,
 }
 
@@ -70,7 +70,7 @@ impl MintBootstrapToken {
         Ok(())
     }
 
-    /// The node waits for a token of that cluster and has none.
+    /// Checks that the node is waiting for a token of this cluster and does not have one yet.
     fn check_node(&self, state: &State, id: &NodeId) -> Result<(), Refusal> {
         let node = state.node(id)?;
         let is_there = node.placement().is_some_and(|place| place.cluster == self.cluster);
@@ -83,7 +83,8 @@ impl MintBootstrapToken {
     }
 }
 
-/// Revokes earlier join lines for that name: two tokens would certify two machines under it.
+/// Revokes earlier join commands for the node name, because two tokens would let two machines get
+/// certificates for it.
 fn end_lines_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
     let earlier = state.bootstrap_tokens.values().filter(|token| {
         token.cluster == *cluster && token.purpose.line_name() == Some(name) && token.state.is_wanted()

@@ -8,16 +8,16 @@ use crate::{ClusterId, Reason, Refusal, State, state::Context};
 pub struct MoveCertificates {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Whether the Secret is there now.
+    /// Whether the Secret was uploaded or removed.
     pub to: CertificatesStep,
 }
 
-/// What happened to the Secret.
+/// The change that was made to the `kubeadm-certs` Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificatesStep {
-    /// It is there, under the present certificate key.
+    /// The Secret exists, encrypted with the current certificate key.
     Uploaded,
-    /// It is not there.
+    /// The Secret no longer exists.
     Removed,
 }
 

@@ -6,32 +6,32 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Records the progress of bootstrap tokens in a cluster. It is committed before the leader
-/// creates a Secret, after it has created one, and after it has deleted one. Tokens that are in
-/// another state by now are skipped.
+/// Records a lifecycle step of bootstrap tokens in a cluster. The leader commits this before it
+/// creates a Secret, after it creates one, and after it deletes one. Tokens that have since moved
+/// to another state are skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MoveTokens {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Public ids of the bootstrap tokens.
+    /// The public IDs of the bootstrap tokens.
     pub tokens: Vec<TokenId>,
-    /// The state that they are in now.
+    /// The step that the tokens have reached.
     pub to: TokenStep,
 }
 
-/// A stage in the life of a token's Secret.
+/// A step in the lifecycle of a bootstrap token's Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenStep {
-    /// Its Secret is about to be made: its lifetime begins.
+    /// The Secret is about to be created, and the token's lifetime starts.
     Offered,
-    /// Its Secret is there.
+    /// The Secret was created.
     Present,
-    /// Its Secret is gone.
+    /// The Secret was deleted.
     Deleted,
-    /// Its existing Secret is about to get a later expiry.
+    /// The Secret's expiry is about to be extended.
     Renewing,
-    /// Its Secret has the later expiry.
+    /// The Secret's expiry was extended.
     Renewed,
 }
 

@@ -8,31 +8,31 @@ use crate::{
     state::Context,
 };
 
-/// What the leader saw of a cluster's etcd. An unchanged observation changes nothing, so that a
-/// quiet etcd does not fill the log.
+/// Records the leader's observation of a cluster's etcd. An unchanged observation has no effect, so
+/// that a stable etcd does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ObserveEtcd {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The sequence number of the last event before etcd was asked. Evidence must be newer than
-    /// what it is about.
+    /// The sequence number of the last event before etcd was queried. The observation counts as
+    /// evidence only for things that happened before the query.
     pub after: u64,
-    /// The members and alarms that were seen.
+    /// The result of the query.
     pub seen: EtcdSeen,
 }
 
-/// The result of asking etcd.
+/// The result of querying etcd for its members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EtcdSeen {
-    /// All members, as a majority of etcd lists them.
+    /// All members, as listed by a quorum of etcd.
     Members(Vec<WatchedMember>),
-    /// No usable answer, and why.
+    /// The query failed, with this error message.
     Nothing(String),
 }
 
 impl ObserveEtcd {
-    /// Whether it would change anything: only then is it worth an entry.
+    /// Checks whether the command would change the state. Only then is it proposed.
     pub fn is_news(&self, state: &State) -> bool {
         let Some(cluster) = state.clusters.get(&self.cluster) else { return false };
         let view = cluster.etcd.as_ref();
@@ -70,8 +70,8 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// The permit holder for whom this observation is evidence, if any: one whose join ended before the
-/// observation began.
+/// Returns the `etcd-join` permit holder for which this observation counts as evidence, if any: one
+/// whose join ended before the observation began.
 fn is_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let permit = state.clusters.get(cluster)?.permits.get(&PermitKind::EtcdJoin)?;
     permit.holder.clone().filter(|_| permit.evidence_wanted && after >= permit.evidence_after)
@@ -99,7 +99,7 @@ fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
     Ok(bounded(members))
 }
 
-/// The members as the state keeps them: sorted, and with every text limited in length.
+/// Normalises the members for storage: sorts them by ID and truncates all text.
 fn bounded(mut members: Vec<WatchedMember>) -> Vec<WatchedMember> {
     for watched in &mut members {
         watched.member.bound();
@@ -129,7 +129,7 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
     }
 }
 
-/// The event that ends a pending removal, if it is done or no longer allowed.
+/// Returns the event that ends a pending removal, if the removal is complete or no longer allowed.
 fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {
@@ -143,8 +143,8 @@ fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, Strin
     Some((true, Reason::EtcdMemberKept, format!("etcd member {id} is not taken out: {problem}")))
 }
 
-/// Frees the `etcd-join` permit if no learner is left: whatever became of the holder, the next node
-/// may join.
+/// Releases the `etcd-join` permit if no learner is left. The next node may then join, regardless
+/// of the holder's outcome.
 fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
     let learners: Vec<&EtcdMember> = members.iter().filter(|member| member.learner).collect();
     let is_awaited = |record| matches!(&learners[..], [only] if state.is_awaited(record, only));
@@ -178,10 +178,10 @@ fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members
         (Reason::EvidenceMissing, text)
     };
     if reason == Reason::PermitReleased {
-        // A holder whose failed step is kept for a retry may no longer run it.
+        // A holder whose failed step is kept for a retry must no longer run it.
         state.touch(about);
     }
-    // Do not repeat the event: etcd is checked every ten seconds, for days if nobody acts.
+    // Do not repeat the event: etcd is checked every 10 seconds, possibly for days.
     let is_told = state
         .events
         .iter()

@@ -8,14 +8,14 @@ use crate::{
     state::Context,
 };
 
-/// What the cluster's API says of Nodes, from the leader's link. Names that Muster does not know
-/// are passed over.
+/// Records the Node objects that the leader observed in a cluster's API. Names that Muster does not
+/// know are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ObserveNodes {
     /// The cluster.
     pub cluster: ClusterId,
-    /// By name; `None`: there is no such Node.
+    /// The Nodes by name. `None` means that the Node does not exist.
     pub nodes: BTreeMap<NodeName, Option<ApiNode>>,
 }
 

@@ -6,20 +6,20 @@ use crate::{
     state::Context,
 };
 
-/// An operator gives a joined node a job. Replies with its number. The rules are the same for all
-/// kinds; what differs stands in [`JobKind`].
+/// Creates a user-requested job on a joined node, and replies with the job number. The same rules
+/// apply to all kinds of jobs; [`JobKind`] defines the differences.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OrderJob {
     /// The node.
     pub node: NodeId,
-    /// What it is to do.
+    /// The kind of job.
     pub kind: JobKind,
-    /// Empty if the kind takes none.
+    /// The job's argument. Empty if the kind takes none.
     pub argument: String,
-    /// An earlier order of the same node: this one runs only if that one succeeds.
+    /// An earlier user-requested job of the same node that must succeed before this one runs.
     pub after: Option<JobId>,
-    /// The operator has the role `administer`.
+    /// Whether the user has the role `administer`.
     pub by_administrator: bool,
 }
 
@@ -68,7 +68,7 @@ impl OrderJob {
     }
 }
 
-/// Refuses an operator who may not order or cancel that kind of job on that node.
+/// Checks that the user's role allows creating or cancelling this kind of job on the node.
 pub(super) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> Result<(), Refusal> {
     let is_for_approvers = kind.orderable().is_some_and(|orderable| !orderable.needs_administrator);
     if is_administrator || (is_for_approvers && !node.is_control_plane()) {
@@ -78,7 +78,7 @@ pub(super) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> 
     Err(Refusal::NeedsAdministrator(what))
 }
 
-/// Refuses a kind that the node's agent has not named in its hello.
+/// Checks that the node's agent has announced support for this kind of job.
 pub(super) fn check_known(node: &Node, kind: JobKind) -> Result<(), Refusal> {
     if node.job_kinds.contains(kind) {
         return Ok(());

@@ -6,12 +6,12 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Marks a learner for promotion. The leader gives it the data keys and the vote once it has kept
-/// up with the log for a while.
+/// Marks a learner for promotion. The leader gives it the data keys and makes it a voter once it
+/// has kept up with the log for a while.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PromoteServer {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
 }
 

@@ -14,7 +14,7 @@ use crate::{
 pub struct RecordApplied {
     /// The cluster.
     pub cluster: ClusterId,
-    /// What was applied.
+    /// The set of objects that was applied.
     pub applied: Applied,
 }
 
@@ -22,15 +22,15 @@ pub struct RecordApplied {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Applied {
-    /// The RBAC of the leader and of joining nodes.
+    /// The RBAC objects for the leader and for joining nodes.
     Rbac,
-    /// The bindings of the groups in operators' certificates.
+    /// The role bindings for the groups in users' certificates.
     OperatorBindings,
     /// One revision of the cluster's manifests.
     Manifests {
-        /// The revision. Any but the due one is ignored.
+        /// The revision. Any revision other than the pending one is ignored.
         revision: u64,
-        /// Why applying them failed; `None` on success.
+        /// The error if the manifests could not be applied, or `None` on success.
         problem: Option<String>,
     },
 }
@@ -51,7 +51,7 @@ impl RecordApplied {
                 let outcome =
                     problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));
                 if let Some(manifests) = cluster.manifests.as_mut().filter(|manifests| manifests.outcome != outcome) {
-                    // The reason may differ between attempts. They have been failing since the first.
+                    // The error may differ between attempts. Keep the time of the first failure.
                     if discriminant(&manifests.outcome) != discriminant(&outcome) {
                         manifests.since_ms = context.now_ms;
                     }

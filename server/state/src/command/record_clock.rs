@@ -5,12 +5,12 @@ use crate::{
     state::{Change, Context},
 };
 
-/// The precision of the recorded lead, in milliseconds. A lead shrinks by this much in two minutes,
-/// and each update is a log entry.
+/// The precision of the recorded clock lead, in milliseconds. A lead shrinks by this much in 2
+/// minutes, and each update is a log entry.
 const PRECISION_MS: u64 = 60_000;
 
-/// Records how far the state's time is ahead of the servers' clock. A lead that grows means that
-/// the clock went back, and pauses all clusters until the lead is gone.
+/// Records how far the state's time is ahead of the servers' clock. A growing lead means that the
+/// clock went backwards, and pauses all clusters until the lead is gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordClock {

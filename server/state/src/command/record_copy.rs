@@ -5,14 +5,15 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Raises the alarm after a second process appeared with the identity of a running server: its
-/// machine was copied. Proposed by the server that refused the copy, or by the original.
+/// Emits a warning that a server's machine was cloned: a second process has appeared with the
+/// identity of a running server. Proposed by the server that rejected the clone, or by the
+/// original.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordCopy {
-    /// The server that was copied.
+    /// The ID of the server that was cloned.
     pub server: u64,
-    /// `host:port` at which the refused process said it is reached.
+    /// The `host:port` that the rejected process advertised.
     pub address: String,
 }
 

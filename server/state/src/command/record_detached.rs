@@ -6,7 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A server has lost the stream of a node. Has no effect if the node has another stream by now.
+/// Records that a server has lost the stream of a node's agent. Has no effect if the node has since
+/// opened another stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordDetached {
@@ -14,7 +15,7 @@ pub struct RecordDetached {
     pub node: NodeId,
     /// The stream that ended.
     pub stream: Attachment,
-    /// What the server saw of its end.
+    /// How the stream ended, as observed by the server.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub how: StreamEnd,
 }
@@ -28,7 +29,7 @@ impl RecordDetached {
     }
 }
 
-/// Detaches the nodes whose streams belong to an earlier start of that server than `start`.
+/// Disconnects the nodes whose streams belong to a run of the server that is earlier than `start`.
 pub(super) fn forget_streams(state: &mut State, server: u64, start: u64, context: Context) {
     let is_gone = |at: &Attachment| at.server == server && at.start < start;
     let gone = state.nodes.values().filter(|node| node.attached.as_ref().is_some_and(is_gone));

@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Refusal, State, state::Context};
 
-/// Records one round of cordons and evictions that the leader has made.
+/// Records the result of a drain round, in which the leader cordons Nodes and evicts their Pods.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordDrain {
@@ -11,9 +11,10 @@ pub struct RecordDrain {
     pub cluster: ClusterId,
     /// The round, from [`State::drain_round`].
     pub round: Drain,
-    /// When it started, in milliseconds since 1970. It is no evidence for steps that began later.
+    /// When the round started, in Unix milliseconds. The result does not apply to steps that began
+    /// later.
     pub started_ms: u64,
-    /// Its result, or why it failed.
+    /// The result of the round, or the error.
     pub result: Result<Drained, String>,
 }
 

@@ -13,12 +13,13 @@ use crate::{
 pub struct RecordHealth {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The observation. Conditions that it lacks stay as they are, and its times are ignored.
+    /// The observed health. Conditions that are absent are left unchanged, and timestamps are
+    /// ignored.
     pub health: ClusterHealth,
 }
 
 impl RecordHealth {
-    /// Returns whether it holds a transition. Only then is it proposed.
+    /// Checks whether the observation contains a transition. Only then is the command proposed.
     pub fn is_news(&self, state: &State) -> bool {
         let health = bounded(&self.health);
         state.clusters.get(&self.cluster).map(|cluster| &cluster.health).is_some_and(|known| {
@@ -56,7 +57,8 @@ impl RecordHealth {
     }
 }
 
-/// Clips an observation to what is stored. Refusing it would leave outdated conditions in place.
+/// Truncates an observation to the storage limits. Rejecting it instead would leave stale
+/// conditions in place.
 fn bounded(health: &ClusterHealth) -> ClusterHealth {
     let clip = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
     let condition = |it: &Condition| Condition::new(it.status, &it.reason, &it.message).on_nodes(&it.nodes);

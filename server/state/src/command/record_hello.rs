@@ -11,31 +11,33 @@ use crate::{
     state::Context,
 };
 
-/// A node's agent has attached: what it is and what its machine looks like now. With a key it
-/// confirms the node's identity first, so that to attach is one
-/// command; if that locks the node, nothing else is recorded.
+/// Records the hello message of a node's agent: the agent's version and the machine's current
+/// facts.
+///
+/// If `key` is set, the command first confirms the node's identity, so that connecting takes only
+/// one command. If that locks the node, nothing else is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordHello {
     /// The node.
     pub node: NodeId,
-    /// The kernel's id of the machine's current boot.
+    /// The kernel's boot ID.
     pub boot_id: String,
-    /// Version of the agent.
+    /// The agent's version.
     pub agent_version: String,
     /// The hardware facts that the machine claims.
     pub facts: Facts,
     /// The result of the agent's preflight check.
     pub preflight: Preflight,
-    /// The agent rehearses: it does everything but call kubeadm.
+    /// Whether the agent is simulated: it does everything except run kubeadm.
     pub rehearsed: bool,
-    /// The kinds of jobs that the agent knows.
+    /// The kinds of jobs that the agent supports.
     pub job_kinds: JobKinds,
-    /// The stream by which it came.
+    /// The stream on which the hello arrived.
     pub stream: Option<Attachment>,
-    /// SHA-256 of the SPKI of the agent's key. Present only at the start of a stream.
+    /// The SHA-256 of the SPKI of the agent's key. Set only at the start of a stream.
     pub key: Option<Digest>,
-    /// The id of this run of the agent. 0 except at the start of a stream.
+    /// The ID of the agent process. 0 except at the start of a stream.
     pub instance: u64,
 }
 
@@ -56,7 +58,7 @@ impl RecordHello {
         }
         let node = state.node(&self.node)?;
         let (facts, mut preflight) = (self.facts.bounded(), self.preflight.bounded());
-        // A machine must not report findings under the server's name.
+        // A machine must not report findings under the server's check name.
         preflight.findings.retain(|finding| finding.check != super::JUDGED);
         let has_new_id = node.boot_id.is_empty() || node.facts.machine_id != facts.machine_id;
         if node.facts != facts {
@@ -76,8 +78,8 @@ impl RecordHello {
         note_seen(node, self.stream, context);
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
             node.preflight_revision += 1;
-            // During an attempt the join itself changes the machine, so the verdict stays. It is
-            // judged again before the next attempt.
+            // During an attempt the join itself changes the machine, so keep the result. The report
+            // is evaluated again before the next attempt.
             node.preflight_passed = node.preflight_passed && !node.steps.is_empty();
             let before = node.preflight.replace(preflight);
             state.pause_on_report(&self.node, before.as_ref());
@@ -93,22 +95,21 @@ impl RecordHello {
     }
 }
 
-/// Records that the node's agent has spoken, by that stream.
+/// Records that the node's agent has sent a hello on the given stream.
 pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
-    // An older agent may have taken the place of the one that was given the job.
+    // The agent that was given the job may have been replaced by an older version.
     let (known, why) = (node.job_kinds, "the agent that runs now does not know this kind of job");
     node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
     node.last_seen_ms = now_ms;
     node.probed_ms = None;
-    // A late report from an earlier stream must not override the agent's current attachment.
+    // A late report from an earlier stream must not override the agent's current connection.
     let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
     if let Some(stream) = stream.filter(is_newest) {
         (node.attached, node.departure) = (Some(stream), None);
     }
 }
 
-/// What follows when a node's machine is there: for those that wait and look like it, and for its
-/// own phase.
+/// Updates the node's phase, and similar pending machines, after the node's agent has responded.
 pub(super) fn note_present(state: &mut State, id: &NodeId) {
     state.note_answer(id);
     state.notice_waiting_copy(id);
@@ -116,9 +117,9 @@ pub(super) fn note_present(state: &mut State, id: &NodeId) {
     state.touch(id);
 }
 
-/// The report without what differs every time.
+/// Returns the report without the parts that change every time, for comparison.
 pub(super) fn comparable(report: &Preflight) -> Preflight {
-    // Offsets below a minute harm nobody; larger ones are findings.
+    // Offsets below 1 minute are harmless, and larger ones are reported as findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
     let findings =
         report.findings.iter().filter(|finding| finding.check != super::judge_preflight::JUDGED).cloned().collect();

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, NodeName, Reason, Refusal, State, limits, state::Context, upkeep::SET_AGAIN};
 
-/// The leader has checked through its link that what was set is still so.
+/// Records that the leader has checked the labels and taints of Nodes for drift.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordKept {
@@ -10,7 +10,7 @@ pub struct RecordKept {
     pub cluster: ClusterId,
     /// The Nodes whose labels and taints were checked.
     pub nodes: Vec<NodeName>,
-    /// What had been undone and is set again, and since when, in the server's words; may be empty.
+    /// A description of the drift that was corrected. Empty if there was none.
     pub set_again: String,
 }
 

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Refusal, State, record::Relabel, state::Context};
 
-/// The leader has changed labels and taints of Nodes through its link.
+/// Records that the leader has changed the labels and taints of Nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordLabels {

@@ -6,23 +6,24 @@ use crate::{
     state::{Change, Context},
 };
 
-/// The condition of the leader's link to a cluster's API. An unchanged condition changes nothing,
-/// so that a message that differs each time does not fill the log.
+/// Records the condition of the leader's link to a cluster's API. An unchanged condition has no
+/// effect, so that a varying error message does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordLink {
     /// The cluster.
     pub cluster: ClusterId,
-    /// In a word.
+    /// The condition of the link.
     pub condition: LinkCondition,
-    /// In a sentence.
+    /// The route of a connected link, or the error.
     pub message: String,
-    /// Whether everybody may read `kube-public/cluster-info`, where that was asked.
+    /// Whether `kube-public/cluster-info` is readable without authentication. `None` if that was
+    /// not checked.
     pub cluster_info_public: Option<bool>,
 }
 
 impl RecordLink {
-    /// Returns whether it would change the record. Only then is it proposed.
+    /// Checks whether the command would change the state. Only then is it proposed.
     pub fn is_news(&self, state: &State) -> bool {
         state.clusters.get(&self.cluster).and_then(|cluster| cluster.link.as_ref()).is_none_or(|link| {
             link.condition != self.condition

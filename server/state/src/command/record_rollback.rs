@@ -8,28 +8,30 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A rollback is shown for a day, and for as long as a machine that proved it waits.
+/// How long a rollback warning is shown, in milliseconds. It stays longer while a machine that
+/// proved the rollback is pending.
 const SHOWN_MS: u64 = 24 * 3600 * 1000;
 
-/// A machine holds a certificate of this fleet that the state does not know: the servers' data was
-/// rolled back. The proposer has verified the certificate, and that the machine holds its key.
+/// Records a rollback of the servers' data: a machine holds a certificate of this fleet that is not
+/// in the state. The proposer has verified the certificate and that the machine holds its key.
 ///
-/// If the state has that node with older keys, the node is treated as after a restore: an operator
-/// approves its machine again, and it continues without a new join.
+/// If the state has the node with older keys, the node is treated as after a restore: a user
+/// approves its machine again, and it resumes without a new join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRollback {
     /// The node that the certificate names.
     pub node: NodeId,
-    /// SHA-256 of the SPKI of its key.
+    /// The SHA-256 of the SPKI of the certificate's key.
     pub key: Digest,
-    /// Its expiry, in Unix milliseconds.
+    /// The certificate's expiry, in Unix milliseconds.
     pub not_after_ms: u64,
 }
 
 impl RecordRollback {
-    /// Whether this is new proof of a rollback. A certificate that this state knows expires no
-    /// later than its node's or, if the node is gone, than the latest of all nodes that are gone.
+    /// Checks whether this is new proof of a rollback. Any certificate that the state has issued
+    /// expires no later than its node's newest certificate or, if the node was removed, than the
+    /// newest of all removed nodes.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)
@@ -78,7 +80,7 @@ impl State {
         self.pause_outdated(PauseReason::RolledBack);
     }
 
-    /// The warning for operators, if the data was rolled back recently.
+    /// Returns the warning to show to users if the data was rolled back recently.
     pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
         let rollback = self.rollback.as_ref()?;
         let waits = |key| self.node_of_key(key).and_then(Node::waits_from).is_some();

@@ -11,34 +11,36 @@ use crate::{
     upkeep::lacks_authority,
 };
 
-/// A node's agent has attached, and its hello says what the state knows already. It has the effect
-/// of that [`RecordHello`], without its facts and report: after a fail-over thousands come at once.
+/// A compact [`RecordHello`] for an agent that reconnects with unchanged facts and preflight
+/// report. It keeps log entries small after a failover, when thousands of agents reconnect at once.
 ///
-/// Refused with [`Refusal::SeenDiffers`] if the node has changed meanwhile. Send the whole hello
-/// then.
+/// Rejected with [`Refusal::SeenDiffers`] if the node has changed in the meantime. The caller must
+/// then send the full hello.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSameHello {
     /// The node.
     pub node: NodeId,
-    /// What the hello was compared with: the revisions of the node's facts and of its report, and
-    /// the run of the agent that had attached last.
+    /// The values that the hello was compared against: the node's facts revision, its preflight
+    /// revision, and the ID of the agent process that connected last.
     pub seen: [u64; 3],
-    /// The kernel's id of the machine's current boot. A late hello of an earlier run can change it
-    /// in the node's record, and no revision shows that.
+    /// The kernel's boot ID. It is compared separately, because a late hello from an earlier
+    /// process can change it without changing any revision.
     pub boot_id: String,
-    /// Version of the agent, for the same reason. The kinds of jobs that it knows follow from it.
+    /// The agent's version, compared separately for the same reason as `boot_id`. It determines the
+    /// supported kinds of jobs.
     pub agent_version: String,
-    /// The stream by which it came.
+    /// The stream on which the hello arrived.
     pub stream: Attachment,
-    /// SHA-256 of the SPKI of the agent's key.
+    /// The SHA-256 of the SPKI of the agent's key.
     pub key: Digest,
-    /// The id of this run of the agent.
+    /// The ID of the agent process.
     pub instance: u64,
 }
 
 impl RecordSameHello {
-    /// Returns the short form of the first hello of a stream, or `None` if it reports anything new.
+    /// Returns the compact form of a stream's first hello, or `None` if the hello reports anything
+    /// new.
     pub fn of(hello: &RecordHello, state: &State) -> Option<Self> {
         // Every field is named, so that a new one is not forgotten.
         let &RecordHello {
@@ -60,7 +62,7 @@ impl RecordSameHello {
             && (node.rehearsed, node.job_kinds) == (rehearsed, job_kinds)
             && node.facts == *facts
             && node.preflight.as_ref().map(comparable) == Some(comparable(preflight))
-            // Such a report calls for work each time.
+            // A report of a missing CA triggers a drift check each time.
             && !lacks_authority(preflight);
         let key = key.filter(|key| is_same && *key == node.identity.key)?;
         let (boot_id, agent_version) = (boot_id.clone(), agent_version.clone());

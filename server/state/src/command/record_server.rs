@@ -11,26 +11,26 @@ use crate::{
     version::Version,
 };
 
-/// At its start, a member records its addresses and how often its data directory was opened. This
-/// is also how the founder registers. A data directory that was rolled back is refused here.
+/// Records a server's addresses, version and start count when it starts. The first server also
+/// registers itself this way. Rejected if the server's data directory was rolled back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordServer {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// SHA-256 of its identity key's SPKI.
+    /// The SHA-256 of the SPKI of the server's identity key.
     pub key: Digest,
-    /// HPKE public key to which data keys are sealed.
+    /// The HPKE public key to which data keys are sealed.
     pub sealing_key: Bytes,
-    /// `host:port` of its peer listener.
+    /// The `host:port` of the server's peer listener.
     pub address: String,
-    /// Its other listeners.
+    /// The URLs of the server's other listeners.
     pub urls: ServerUrls,
-    /// Version of its program.
+    /// The version of the server's binary.
     pub version: String,
-    /// Newest version of the state that its program knows.
+    /// The newest state version that the server supports.
     pub knows: Version,
-    /// How often its data directory was opened.
+    /// The number of times that the server's data directory has been opened.
     pub generation: u64,
 }
 
@@ -79,9 +79,9 @@ impl RecordServer {
             ServerStanding::Pending => return Err(Refusal::not_approved(self.server)),
             ServerStanding::Learner | ServerStanding::Voter => {}
         }
-        // An operator approved these keys. Only the founder, which signs its own certificate, may
-        // have a new identity key. The sealing key, to which data keys are sealed, never changes
-        // here for any server.
+        // A user approved these keys. Only the first server, which signs its own certificate, may
+        // change its identity key. No server may change its sealing key here, because data keys are
+        // sealed to it.
         let is_founder = known.token.is_none();
         let is_sealing_key_new = !known.sealing_key.0.is_empty() && known.sealing_key != self.sealing_key;
         if is_sealing_key_new || (known.key != self.key && !is_founder) {
@@ -94,8 +94,8 @@ impl RecordServer {
         Ok(())
     }
 
-    /// The founder is recognised by the data key that it wrapped for itself. Every other server
-    /// must ask to join.
+    /// Registers the fleet's first server, which is recognised by the data key that it wrapped for
+    /// itself. Every other server must request to join.
     fn register_founder(&self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.server;
         let epochs = state.fleet.as_ref().map(|fleet| &fleet.epochs);

@@ -2,15 +2,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Change, ClusterId, Reason, Refusal, State, limits, state::Context};
 
-/// Records that the leader has reconciled the settings that `kubeadm upgrade` undoes.
+/// Records that the leader has reconciled the settings that `kubeadm upgrade` reverts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSettings {
     /// The cluster.
     pub cluster: ClusterId,
-    /// When the check started, in milliseconds since 1970.
+    /// When the check started, in Unix milliseconds.
     pub started_ms: u64,
-    /// What had drifted and was corrected; empty if nothing had.
+    /// A description of the drift that was corrected. Empty if there was none.
     pub corrected: String,
 }
 

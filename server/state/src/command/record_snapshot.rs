@@ -6,20 +6,20 @@ use crate::{
     state::Context,
 };
 
-/// A voter has a new snapshot on its disk, and has verified the node's signature. Older
-/// snapshots are thinned out.
+/// Records that a voter has stored a new etcd snapshot and verified the node's signature. Also
+/// prunes older snapshots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSnapshot {
-    /// The control plane that took it.
+    /// The control plane that took the snapshot.
     pub node: NodeId,
-    /// The id of the snapshot's key.
+    /// The ID of the snapshot's key.
     pub id: String,
-    /// Size, checksum and revision of the snapshot that the node has sent.
+    /// The size, checksum and etcd revision of the snapshot.
     pub content: SnapshotContent,
-    /// The number of the voter that has stored the file.
+    /// The ID of the voter that stored the file.
     pub server: u64,
-    /// The most bytes that all snapshots may have together, by that voter's settings.
+    /// The maximum total size of all etcd snapshots in bytes, from that voter's settings.
     pub ceiling_bytes: u64,
 }
 

@@ -4,13 +4,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Change, Refusal, State, state::Context};
 
-/// A server says which snapshots of etcd it has, where the state says otherwise.
+/// Corrects the record of which etcd snapshots a server stores.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSnapshotCopies {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// Whether it has a copy, by the id of the snapshot's key. Unknown ids are passed over.
+    /// Whether the server has a copy, by the ID of the snapshot's key. Unknown IDs are ignored.
     pub copies: BTreeMap<String, bool>,
 }
 

@@ -3,15 +3,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Refusal, State, state::Context};
 
-/// Records what a server has found in a cluster before or during maintenance.
+/// Records the result of a survey, in which a server inspects a cluster before or during
+/// maintenance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSurvey {
     /// The cluster.
     pub cluster: ClusterId,
-    /// When the survey started, in milliseconds since 1970.
+    /// When the survey started, in Unix milliseconds.
     pub started_ms: u64,
-    /// Its result, or why it failed.
+    /// The result of the survey, or the error.
     pub result: Result<Survey, String>,
 }
 

@@ -6,20 +6,22 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Raises the alarm after an enrolment was refused because its token is used up, revoked or
-/// expired: somebody else holds it too. The refusing server proposes this, since a refusal itself
-/// leaves no trace. It locks no node: somebody who finds an old token must not be able to stop a
-/// healthy node with it.
+/// Emits a warning after an enrolment was rejected because its token is spent, revoked or expired,
+/// which suggests that someone else holds the token.
+///
+/// The rejecting server proposes this, because a rejected command leaves no record. No node is
+/// locked: someone who finds an old token must not be able to stop a healthy node with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordTokenMisuse {
-    /// The token.
+    /// The ID of the token.
     pub token: TokenId,
-    /// SHA-256 of its public key, as proved: only its real holders can raise the alarm.
+    /// The SHA-256 of the token's public key, as proved by the client. Only real holders of the
+    /// token can trigger the warning.
     pub key_sha256: Digest,
-    /// Fingerprint of the key that came with it.
+    /// The fingerprint of the identity key that was presented with the token.
     pub key: Digest,
-    /// Address it came from.
+    /// The source address of the request.
     pub from: String,
 }
 

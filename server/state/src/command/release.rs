@@ -6,20 +6,20 @@ use crate::{
     state::Context,
 };
 
-/// Lets the secrets of one job go to one node, sealed to its key. Only after this has committed
-/// does a voter unseal; it is the audit record too.
+/// Authorises and audits sending one job's secrets to a node, sealed to the node's key. A voter
+/// unseals the secrets only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Release {
     /// The node.
     pub node: NodeId,
-    /// Its attempt; it counts only for a step of a join.
+    /// The node's join attempt. Used only if the job is a join step.
     pub attempt: u32,
     /// The job.
     pub job: JobId,
-    /// Fingerprint of the identity key that asks.
+    /// The fingerprint of the requesting identity key.
     pub key: Digest,
-    /// SPIFFE id of the server that will send it.
+    /// The SPIFFE ID of the server that sends the secrets.
     pub caller: String,
 }
 
@@ -35,7 +35,7 @@ impl Release {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         }
         let is_offered = |job: &Job| {
-            // A step that has failed stays in its node's instruction until it is tried again.
+            // A failed step stays in the node's instruction until it is retried.
             if job.kind.is_step() { node.attempt == self.attempt && job.state != JobState::Done } else { job.is_open() }
         };
         if !node.job(&self.job).is_some_and(|job| is_offered(job) && state.is_due(node, job)) {

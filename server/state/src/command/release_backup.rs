@@ -2,17 +2,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, Reason, Refusal, State, state::Context};
 
-/// Authorises sending all of the fleet's data, keys included, to an operator, sealed to the key of
-/// one backup. A voter builds the backup only after this has committed. It is also the audit
-/// record.
+/// Authorises and audits sending a backup of all the fleet's data, including its keys, to a user. A
+/// voter builds the backup only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseBackup {
-    /// SHA-256 of the public key that the backup is sealed to.
+    /// The SHA-256 of the public key that the backup is sealed to.
     pub key: Digest,
-    /// SPIFFE id of the operator.
+    /// The SPIFFE ID of the user.
     pub caller: String,
-    /// SPIFFE id of the server that sends it.
+    /// The SPIFFE ID of the server that sends the backup.
     pub server: String,
 }
 

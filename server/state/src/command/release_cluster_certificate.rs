@@ -6,26 +6,27 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Authorises one client certificate for a cluster's API, for an operator. A voter opens the key of
-/// the cluster's CA only after this has committed. It is also the audit record.
+/// Authorises and audits issuing a user one client certificate for a cluster's API. A voter unseals
+/// the cluster's CA key only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseClusterCertificate {
     /// The cluster.
     pub cluster: ClusterId,
-    /// SPIFFE id of the operator.
+    /// The SPIFFE ID of the user.
     pub caller: String,
-    /// The operator's name.
+    /// The user's name.
     pub operator: String,
-    /// SHA-256 of the SPKI of the key with which the operator called.
+    /// The SHA-256 of the SPKI of the key with which the user authenticated.
     pub operator_key: Digest,
-    /// The role by which the certificate's group is chosen. Refused unless the operator has it now.
+    /// The role that determines the certificate's group. The command is rejected unless the user
+    /// currently has this role.
     pub role: OperatorRole,
-    /// SHA-256 of the SPKI of the key that is certified.
+    /// The SHA-256 of the SPKI of the key to certify.
     pub key: Digest,
-    /// When the certificate ends, in milliseconds since 1970.
+    /// The certificate's expiry, in Unix milliseconds.
     pub not_after_ms: u64,
-    /// The cluster is also given the bindings of the operators' groups.
+    /// Whether the role bindings for the users' groups are also applied to the cluster.
     pub binds: bool,
 }
 
@@ -49,7 +50,7 @@ impl ReleaseClusterCertificate {
         Ok(())
     }
 
-    /// What is handed out, for the audit log. `cluster` is the cluster's name.
+    /// Describes the certificate for the audit log. `cluster` is the cluster's name.
     pub(crate) fn words(&self, cluster: &str, now_ms: u64) -> String {
         let Self { role, key, .. } = self;
         let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);

@@ -6,17 +6,17 @@ use crate::{
     state::Context,
 };
 
-/// Authorises giving an operator a join line with this token (and, for control planes, the
-/// certificate key). A voter decrypts them only after this has committed. It is also the audit
-/// record. Fetching a discovery file with such a token is recorded in the same way.
+/// Authorises and audits giving a user a join command with this token and, for control planes, the
+/// certificate key. A voter decrypts them only after this command is committed. Downloads of a
+/// discovery file with such a token are recorded in the same way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseJoinCommand {
-    /// Public id of the token.
+    /// The token's public ID.
     pub token: TokenId,
-    /// What the line joins as.
+    /// The role that the machine joins with.
     pub role: Role,
-    /// SPIFFE id of the operator, or the address from which the file was fetched.
+    /// The SPIFFE ID of the user, or the address from which the discovery file was downloaded.
     pub caller: String,
 }
 

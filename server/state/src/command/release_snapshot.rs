@@ -2,8 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Reason, Refusal, State, state::Context};
 
-/// Authorises sending a snapshot of etcd and its cluster's keys to an operator. A voter decrypts
-/// them only after this has committed. It is also the audit record.
+/// Authorises and audits sending an etcd snapshot and its cluster's keys to a user. A voter
+/// decrypts them only after this command is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseSnapshot {
@@ -11,7 +11,7 @@ pub struct ReleaseSnapshot {
     pub cluster: ClusterId,
     /// The number of the snapshot.
     pub number: u64,
-    /// SPIFFE id of the operator.
+    /// The SPIFFE ID of the user.
     pub caller: String,
 }
 

@@ -2,16 +2,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Reason, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
 
-/// An operator asks to remove a member from etcd, which may be a voter. Refused if etcd could not
-/// continue without it.
+/// Schedules the removal of an etcd member, which may be a voter, at a user's request. Rejected if
+/// etcd would lose quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveEtcdMember {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Id of the member, hex.
+    /// The etcd member ID, in hex.
     pub member: String,
-    /// Why; kept in the events.
+    /// The reason, which is recorded in an event.
     pub reason: String,
 }
 
@@ -47,7 +47,7 @@ impl RemoveEtcdMember {
     }
 }
 
-/// Notes that a member is to be taken out; false if that is decided already.
+/// Schedules the removal of an etcd member. Returns `false` if the removal is already scheduled.
 pub(super) fn decide(state: &mut State, id: &ClusterId, member: &str, by_operator: bool, context: Context) -> bool {
     let view = state.clusters.get_mut(id).and_then(|cluster| cluster.etcd.as_mut());
     let Some(view) = view.filter(|view| view.removal(member).is_none()) else { return false };

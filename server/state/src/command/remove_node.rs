@@ -7,17 +7,17 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Removes a machine: its identity is no longer accepted, its token is revoked, and no pool token
-/// admits it again. Does nothing to the machine or to its Node. If it holds the `etcd-join` permit,
-/// that is passed on only when etcd shows no learner.
+/// Removes a node. Its identity is no longer accepted, its token is revoked, and no pool token
+/// admits the machine again. The machine and its Node object are not changed. If the node holds the
+/// `etcd-join` permit, the permit is released only when etcd lists no learner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
-    /// The machine.
+    /// The node to remove.
     pub node: NodeId,
-    /// Why; kept in the events.
+    /// The reason, which is recorded in an event.
     pub reason: String,
-    /// Even if it is the only control plane of its cluster.
+    /// Whether to remove the node even if it is its cluster's only control plane.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
 }

@@ -7,16 +7,16 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes a server out of the fleet for good, or refuses one that asks to join. The leader takes it
-/// out of the Raft group; if it knew the data key in use, a new epoch starts after that.
+/// Permanently removes a server from the fleet, or rejects a pending one. The leader then removes
+/// it from the Raft group, and starts a new epoch if the server had the current data key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveServer {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// Even if the voters that remain may not be enough to go on.
+    /// Whether to remove the server even if the remaining voters may not form a quorum.
     pub force: bool,
-    /// Why; kept in the events.
+    /// The reason, which is recorded in an event.
     pub reason: String,
 }
 
@@ -39,7 +39,8 @@ impl RemoveServer {
         state.server_event(true, Reason::ServerRemoved, format!("server {id} {what}: {reason}"), id);
         state.set_standing(id, ServerStanding::Removed { forced }, context);
         if let Some(server) = state.servers.get_mut(&id) {
-            // Only a tombstone remains: its number, its key, and the last data key that it knew.
+            // Only a tombstone remains: the server's ID, its key, and the last data key epoch that
+            // it had.
             server.csr = Bytes::default();
             server.certificate = None;
         }
@@ -53,7 +54,7 @@ impl RemoveServer {
     }
 }
 
-/// Revokes the operator of its host, which existed only because the server was a voter.
+/// Revokes the user of the server's host, which existed only because the server was a voter.
 fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     let name = operator_of_host(id);
     if state.is_last_administrator(&name) {
@@ -64,8 +65,8 @@ fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     }
 }
 
-/// Checks that another voter remains that can decrypt every secret. Not even force removes the last
-/// one: that would destroy the fleet.
+/// Checks that another voter remains that can decrypt every secret. Even `force` cannot remove the
+/// last one, because that would destroy the fleet.
 fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
     let mut others = state.servers_that_are(ServerStanding::Voter).filter(|server| server.id != id).peekable();
     let problem = if others.peek().is_none() {
@@ -78,7 +79,7 @@ fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
     Err(Refusal::ServerStanding { server: id, problem: problem.into() })
 }
 
-/// Forgets the oldest removed servers if there are too many, but never the one just removed.
+/// Prunes the oldest tombstones of removed servers if there are too many. Always keeps `newest`.
 fn bury(state: &mut State, newest: u64) {
     let mut removed: Vec<(u64, u64)> = state
         .servers

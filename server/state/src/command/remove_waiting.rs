@@ -5,13 +5,13 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Removes machines from the approval queue; replies with how many. A machine that was admitted,
-/// denied or locked meanwhile stays. They are not remembered as removed, because a stranger's
-/// claims must not keep a real machine out.
+/// Removes machines from the approval queue, and replies with the number removed. A machine that
+/// has since been approved, denied or locked is kept. The machines are not recorded as removed,
+/// because an unapproved client's claims must not block a real machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveWaiting {
-    /// At most [`limits::PENDING_MAX`].
+    /// The machines to remove, at most [`limits::PENDING_MAX`].
     pub nodes: Vec<NodeId>,
 }
 

@@ -6,14 +6,14 @@ use crate::{
     state::Context,
 };
 
-/// Replaces the certificates of a cluster's CAs by new ones for the same keys, before any machine
-/// has them. This is needed if a wrong clock dated them, or if they were unused for years.
+/// Replaces a cluster's CA certificates with new ones for the same keys, before any machine has
+/// received them. This is needed if they were dated by a wrong clock, or were unused for years.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewAuthorities {
     /// The cluster.
     pub cluster: ClusterId,
-    /// All of them.
+    /// The new certificates for all of the cluster's CAs.
     pub certificates: Vec<CaCertificate>,
 }
 

@@ -6,15 +6,16 @@ use crate::{
     state::Context,
 };
 
-/// An operator asks for new certificates on all control planes of a cluster that have joined. The
-/// conductor then orders one renewal after the other. A pause after a failure ends.
+/// Requests certificate renewal on all joined control planes of a cluster, and resets any backoff.
+/// The controller then runs the renewals one at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewCertificates {
     /// The cluster.
     pub cluster: ClusterId,
-    /// For the next hour, control planes that are down or joining do not hold the others back. The
-    /// renewal of one that went away in the middle is cancelled, and done again when it is back.
+    /// Whether to proceed for the next hour even if other control planes are down or joining. The
+    /// renewal of a control plane that disconnected part-way is cancelled, and repeated when it
+    /// reconnects.
     pub force: bool,
 }
 

@@ -11,9 +11,9 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewEnrolmentToken {
-    /// Public id of the token.
+    /// The token's public ID.
     pub id: TokenId,
-    /// Lifetime from now, milliseconds.
+    /// The new lifetime in milliseconds, counted from now.
     pub ttl_ms: u64,
 }
 

@@ -7,23 +7,23 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Registers a node's next key, and replies with the next generation. Two different next keys for
-/// one generation lock the node; the reply is then 0.
+/// Registers a node's next identity key, and replies with the next generation. A second, different
+/// key for the same generation locks the node, and the reply is then 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewIdentity {
     /// The node.
     pub node: NodeId,
-    /// The key it holds.
+    /// The node's current key.
     pub key: Digest,
-    /// The generation it renews.
+    /// The node's current identity generation.
     pub generation: u64,
     /// The new key.
     pub new_key: Digest,
-    /// PKCS#10 for it, DER.
+    /// The PKCS#10 request for the new key, as DER.
     pub csr: Bytes,
-    /// The lasting key that has signed the new key. One in the firmware is bound with that key,
-    /// because it is made only when the node's pool is known.
+    /// The device key that signed the new key. A device key in firmware is bound together with the
+    /// new key, because it is created only once the node's pool is known.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub lasting_key: Option<ProvedKey>,
 }

@@ -5,13 +5,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// The audit record for renewing an operator's certificate. A voter signs after it has committed.
+/// Authorises and audits the renewal of a user's certificate. A voter signs only after this command
+/// is committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewOperator {
-    /// The operator's name: a DNS-1123 label.
+    /// The user's name.
     pub name: String,
-    /// SHA-256 of the SPKI of the key that is certified.
+    /// The SHA-256 of the SPKI of the key to certify.
     pub key: Digest,
 }
 

@@ -6,9 +6,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends the join window by setting a new certificate key. Refused while a control plane is joining
-/// with the current key, or a join line for one is still valid. The leader then
-/// deletes `kubeadm-certs`.
+/// Ends the join window by setting a new certificate key, after which the leader deletes
+/// `kubeadm-certs`. Rejected while a control plane is joining with the current key, or a control
+/// plane join command is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceCertificateKey {

@@ -8,14 +8,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A server replaces its own copies of the data keys, which only it can decrypt. The new copies are
-/// sealed to its sealing key instead of to a seal key that is about to change.
+/// Replaces a server's own copies of the data keys, which only that server can decrypt. The new
+/// copies are sealed to its sealing key instead of to a seal key that is about to change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDataKeyCopies {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
-    /// Its new copies, one for every existing epoch.
+    /// The new copies, one for every existing epoch.
     pub keys: BTreeMap<u32, Bytes>,
 }
 

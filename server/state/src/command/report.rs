@@ -11,55 +11,55 @@ use crate::{
     state::Context,
 };
 
-/// How far a job is, from the node that runs it. Repeats change nothing, and neither do reports on
-/// steps of earlier attempts or on dropped tasks.
+/// Records a job's progress, as reported by the node that runs it. Duplicate reports have no
+/// effect, and neither do reports on steps of earlier attempts or on dropped tasks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Report {
     /// The node.
     pub node: NodeId,
-    /// Its attempt; it counts only for a step of a join.
+    /// The node's join attempt. Used only if the job is a join step.
     pub attempt: u32,
     /// The job.
     pub job: JobId,
-    /// What became of it.
+    /// The job's current outcome.
     pub outcome: JobOutcome,
-    /// As the agent measured it, milliseconds.
+    /// The job's duration as measured by the agent, in milliseconds.
     pub elapsed_ms: u64,
 }
 
-/// What happened to a job.
+/// The outcome of a job, as reported by an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum JobOutcome {
-    /// The step is running.
+    /// The job is running.
     Running {
-        /// kubeadm's phase.
+        /// The current kubeadm phase.
         phase: String,
-        /// What the agent saw of its Node.
+        /// The agent's observation of its own Node.
         observation: Option<Observation>,
     },
-    /// The job has ended without an error; the fields hold what it found.
+    /// The job has succeeded.
     Succeeded {
-        /// What the own etcd answered, where it was asked.
+        /// The member list from the node's local etcd, if the job queried it.
         members: Option<Vec<EtcdMember>>,
-        /// What the agent saw of its Node.
+        /// The agent's observation of its own Node.
         observation: Option<Observation>,
-        /// What it found or did, in a line for people; may be empty.
+        /// A one-line, human-readable summary of the result. May be empty.
         summary: String,
     },
-    /// It has failed. For a step, the cause decides whether it is tried again.
+    /// The job has failed. For a join step, the cause determines whether it is retried.
     Failed {
-        /// The cause, one of a fixed set of words.
+        /// The cause, from a fixed set of identifiers.
         cause: String,
-        /// The program's last error, scrubbed.
+        /// The last error output, with secrets redacted.
         message: String,
-        /// The machine is as it was before the attempt.
+        /// Whether the machine is in the same state as before the attempt.
         clean: bool,
     },
 }
 
-/// The step that is reported on.
+/// The job that a report refers to.
 struct At<'a> {
     node: &'a NodeId,
     kind: JobKind,
@@ -68,7 +68,7 @@ struct At<'a> {
 }
 
 impl Report {
-    /// A report on a task or an order, which belongs to no attempt.
+    /// Creates a report on a job that is not a join step, and so belongs to no attempt.
     pub fn new(node: NodeId, job: JobId, outcome: JobOutcome) -> Self {
         Self { node, attempt: 0, job, outcome, elapsed_ms: 0 }
     }
@@ -77,8 +77,8 @@ impl Report {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         let Some(job) = node.job(&self.job).filter(|job| self.is_news(node, job)) else { return Ok(()) };
-        // A job that was begun under a permit may end without it: what happened on the machine has
-        // happened.
+        // A job that started under a permit may end without it, because its effects on the machine
+        // must still be recorded.
         if job.state != JobState::Running && !state.is_due(node, job) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", job.id) });
         }
@@ -115,12 +115,12 @@ impl Report {
     }
 
     fn is_news(&self, node: &Node, job: &Job) -> bool {
-        // Its agent may have begun an order before it heard of the cancellation.
+        // The agent may have started a job before it received the cancellation.
         let ends_late = job.state == JobState::Cancelled && !matches!(self.outcome, JobOutcome::Running { .. });
         (job.is_open() || ends_late) && (!job.kind.is_step() || node.attempt == self.attempt)
     }
 
-    /// Writes the outcome into the job's record, and gives a copy of that.
+    /// Writes the outcome to the job's record and returns a copy of the record.
     fn note(&self, state: &mut State, now_ms: u64) -> Option<Job> {
         let job = state.nodes.get_mut(&self.node)?.job_mut(&self.job)?;
         job.evidence.message.clear();
@@ -154,7 +154,7 @@ impl Report {
 }
 
 impl JobOutcome {
-    /// Refuses a success without the evidence that this kind of job must bring.
+    /// Rejects a success report that lacks the evidence required for this kind of job.
     fn check(&self, kind: JobKind) -> Result<(), Refusal> {
         match self {
             Self::Succeeded { observation, .. }
@@ -167,7 +167,7 @@ impl JobOutcome {
     }
 }
 
-/// Adds the event for the end of a task or an order.
+/// Emits the event for a finished task or user-requested job.
 fn tell_end(state: &mut State, job: &Job) {
     let Job { id, kind, evidence, node, .. } = job;
     if job.state == JobState::Failed {

@@ -7,41 +7,41 @@ use crate::{
     version::Version,
 };
 
-/// Redeems a server token *and* gives a new server its number, bound to its keys, in one step. The
-/// same key gets the same answer again, with or without a token, so an interrupted join can
-/// continue.
+/// Records a server's request to join: redeems its token *and* assigns an ID bound to its keys, in
+/// one atomic step. The same key gets the same reply again, with or without a token, so an
+/// interrupted join can resume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestServer {
-    /// Id of the token that the host holds, and SHA-256 of that token's public key.
+    /// The ID of the server token, and the SHA-256 of the token's public key.
     pub token: Option<(TokenId, Digest)>,
-    /// SHA-256 of the identity key's SPKI.
+    /// The SHA-256 of the identity key's SPKI.
     pub key: Digest,
-    /// PKCS#10, DER. The API layer has checked its signature.
+    /// The PKCS#10 request, as DER. The API layer has verified its signature.
     pub csr: Bytes,
-    /// HPKE public key.
+    /// The HPKE public key to which data keys are sealed.
     pub sealing_key: Bytes,
-    /// `host:port` of its peer listener.
+    /// The `host:port` of the server's peer listener.
     pub address: String,
-    /// Its other listeners.
+    /// The URLs of the server's other listeners.
     pub urls: ServerUrls,
-    /// Version of its program.
+    /// The version of the server's binary.
     pub version: String,
-    /// Newest version of the state that its program knows.
+    /// The newest state version that the server supports.
     pub knows: Version,
-    /// Address it came from.
+    /// The source address of the request.
     pub from: String,
 }
 
-/// What the server may be told.
+/// The result of a join request, as returned to the requesting server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerRequested {
-    /// Its number.
+    /// The server's ID.
     pub server: u64,
-    /// An operator has let it in: a certificate may be issued.
+    /// Whether a user has approved the server, so that a certificate may be issued.
     pub admitted: bool,
-    /// The stored answer, if its certificate was issued before and has not run out.
+    /// The server's certificate, if one was already issued and has not expired.
     pub certificate: Option<Certificate>,
 }
 
@@ -66,8 +66,8 @@ impl RequestServer {
         let Some(server) = state.servers.get_mut(&id) else { return Err(Refusal::not_found("server", id)) };
         match server.standing {
             ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
-            // Both keys are made together. A difference means that part of a data directory was
-            // replaced.
+            // Both keys are generated together, so a mismatch means that part of a data directory
+            // was replaced.
             _ if server.sealing_key != self.sealing_key => {
                 let problem = "it asked before with another sealing key; remove it and join with new keys".into();
                 return Err(Refusal::ServerStanding { server: id, problem });
@@ -154,7 +154,7 @@ impl RequestServer {
     }
 }
 
-/// Refuses a program that is too old to apply the log's current entries.
+/// Rejects a server binary that is too old to apply the log's current entries.
 pub(super) fn check_program(state: &State, knows: Version) -> Result<(), Refusal> {
     if knows < state.version { Err(Refusal::ProgramTooOld { knows, in_force: state.version }) } else { Ok(()) }
 }
@@ -166,8 +166,8 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
     Err(Refusal::invalid("sealing key", format!("must be {} bytes", limits::SEALING_KEY_BYTES)))
 }
 
-/// Checks that addresses are only host and port, because they end up in shell lines and boot
-/// scripts.
+/// Checks that addresses contain only a host and a port, because they are used in shell commands
+/// and boot scripts.
 pub(super) fn check_places(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
     let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
     if !is_fit(address) {

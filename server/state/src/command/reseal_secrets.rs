@@ -8,24 +8,24 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Replaces old ciphertexts by the same secrets encrypted with the current data key. A secret that
-/// has changed since it was decrypted is left alone. Replies with how many were replaced.
+/// Replaces old ciphertexts with the same secrets encrypted under the current data key. A secret
+/// that has changed since it was decrypted is skipped. Replies with the number replaced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ResealSecrets {
-    /// At most [`limits::RESEALED_MAX`].
+    /// The re-encrypted secrets, at most [`limits::RESEALED_MAX`].
     pub secrets: Vec<Resealed>,
 }
 
-/// One secret, sealed anew.
+/// A secret that was re-encrypted under the current data key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Resealed {
-    /// The secret that is sealed anew.
+    /// The name of the secret.
     pub name: SecretName,
-    /// SHA-256 of the ciphertext that was opened.
+    /// The SHA-256 of the ciphertext that was decrypted.
     pub seen: Digest,
-    /// The same secret at the same revision, under the present data key.
+    /// The same secret at the same revision, under the current data key.
     pub secret: SealedSecret,
 }
 

@@ -6,15 +6,16 @@ use crate::{
     state::Context,
 };
 
-/// Lets a failed node start a new attempt. If the failed step came after the join or is to be
-/// resumed, earlier steps are kept and only that step runs again. So does a job of an upgrade or a
-/// reboot.
+/// Retries a failed node, normally with a new join attempt. If the failed step follows the join or
+/// is resumable, only that step runs again. A failed upgrade or reboot job is also simply run
+/// again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RetryNode {
     /// The node.
     pub node: NodeId,
-    /// An automatic retry by the conductor keeps the failure count; an operator's retry resets it.
+    /// Whether this is an automatic retry by the controller, which keeps the failure count. A
+    /// user's retry resets the count.
     pub automatic: bool,
 }
 
@@ -36,8 +37,8 @@ impl RetryNode {
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.failure = None;
             let failed: Vec<&mut Job> = node.steps.iter_mut().filter(|step| step.state == JobState::Failed).collect();
-            // An attempt and a step id identify one run for ever, so repeating a step needs a new
-            // attempt.
+            // An attempt number and a step ID must identify exactly one run, so repeating a step
+            // needs a new attempt.
             node.attempt += u32::from(!failed.is_empty());
             for step in failed {
                 *step = Job {

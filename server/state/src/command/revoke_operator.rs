@@ -10,15 +10,15 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Revokes an operator permanently: the key is never accepted again.
+/// Revokes a user permanently. The user's key is never accepted again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeOperator {
-    /// The operator's name.
+    /// The user's name.
     pub name: String,
-    /// If set, also revokes the operators, tokens and join lines of [`State::grants_of`]. This
-    /// happens in the same step, so that none of them can create another meanwhile. The value is
-    /// the requesting operator, who is not revoked.
+    /// If set, also revokes the users, tokens and join commands that [`State::grants_of`] returns.
+    /// This is atomic, so none of them can create another in the meantime. The value is the name of
+    /// the requesting user, who is not revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }
@@ -40,21 +40,21 @@ impl RevokeOperator {
         tokens.into_iter().try_for_each(|id| RevokeToken { id }.apply(state, context))
     }
 
-    /// The operators and tokens that the command revokes.
+    /// Returns the users and tokens that the command revokes.
     fn ends(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
         let (mut operators, mut tokens) = (BTreeSet::from([self.name.clone()]), BTreeSet::new());
         for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
             match grant {
                 Grant::Operator(name) => operators.extend([name]),
                 Grant::Token(id) | Grant::ServerToken(id) | Grant::JoinLine(id) => tokens.extend([id]),
-                // A server may be needed for the quorum, and a backup can't be revoked.
+                // A server may be needed for the quorum, and a backup cannot be revoked.
                 Grant::Server(_) | Grant::Backups(_) => {}
             }
         }
         (operators, tokens)
     }
 
-    /// What the command revokes, in words, for the audit log.
+    /// Describes what the command revokes, for the audit log.
     pub(crate) fn words(&self, state: &State) -> String {
         let (operators, tokens) = self.ends(state);
         let others = operators.iter().filter(|name| **name != self.name);
@@ -64,7 +64,7 @@ impl RevokeOperator {
 }
 
 impl State {
-    /// Whether no administrator would be left without this one.
+    /// Checks whether the named user is the only remaining administrator.
     pub fn is_last_administrator(&self, name: &str) -> bool {
         self.are_last_administrators(|other| other == name)
     }
@@ -76,7 +76,7 @@ impl State {
         all.peek().is_some() && all.all(|(name, _)| goes(name))
     }
 
-    /// Revokes an operator, unless it is unknown or already revoked.
+    /// Revokes a user, unless the user is unknown or already revoked.
     pub(super) fn revoke_operator(&mut self, name: &str, context: Context) {
         let Some(operator) = self.operators.get_mut(name).filter(|operator| operator.revoked_ms.is_none()) else {
             return;

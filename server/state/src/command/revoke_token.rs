@@ -11,15 +11,14 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeToken {
-    /// Public id of any kind.
+    /// The public ID of a token of any kind.
     pub id: TokenId,
 }
 
 impl RevokeToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.server_tokens.remove(&self.id).is_some() {
-            // The token is simply deleted, as if it had never existed: by itself it admitted
-            // nobody.
+            // A server token grants no access by itself, so it is simply deleted.
             state.event(false, Reason::TokenRevoked, format!("server token {} was revoked", self.id), None, None);
             state.changes.push(Change::TokenGone(self.id));
             return Ok(());

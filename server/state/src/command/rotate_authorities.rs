@@ -8,19 +8,19 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives the fleet a new root and new intermediates with new keys, in case the current keys are
-/// compromised. Certificates of the old CAs are accepted until [`super::FinishRotation`], and
-/// machines stay attached meanwhile.
+/// Starts a CA rotation: replaces the fleet's root and intermediate CAs and their keys, for example
+/// after a compromise. Certificates of the old CAs are accepted until [`super::FinishRotation`], so
+/// machines stay connected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotateAuthorities {
-    /// DER of the root.
+    /// The new root CA certificate, as DER.
     pub root: Bytes,
-    /// DER of the intermediates by role.
+    /// The new intermediate CA certificates by role, as DER.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// Sealed private keys by role, `root` included, each of the next revision.
+    /// The new sealed private keys by role, including `root`, each with the next revision.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// DER of the cross-certificates that the current root has issued for the new CAs.
+    /// The cross-certificates that the current root has issued for the new CAs, as DER.
     pub crossing: Vec<Bytes>,
 }
 

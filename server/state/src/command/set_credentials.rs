@@ -12,7 +12,7 @@ use crate::{
 pub struct SetCredentials {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The new ones, whose secret is of the next revision.
+    /// The new credentials. Their secret must have the next revision.
     pub credentials: Credentials,
 }
 
@@ -40,7 +40,7 @@ impl SetCredentials {
     }
 }
 
-/// Limits the size of the credentials, which come from outside.
+/// Checks the size of the credentials, which are untrusted input.
 pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
     let texts = [&credentials.server, &credentials.user];
     if texts.iter().any(|text| text.len() > limits::CLAIM_MAX)

@@ -12,11 +12,11 @@ use crate::{
 pub struct SetManifests {
     /// The cluster.
     pub cluster: ClusterId,
-    /// Names of the files; none: nothing is applied any more.
+    /// The names of the manifest files. If empty, nothing is applied any more.
     pub files: Vec<String>,
-    /// How many objects they hold.
+    /// The number of objects in the files.
     pub objects: u32,
-    /// The objects, at the next revision.
+    /// The sealed objects, with the next revision.
     pub secret: SealedSecret,
 }
 

@@ -8,14 +8,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Starts a new data key epoch: from now on secrets are sealed with its key, which only the current
-/// voters get.
+/// Starts a new data key epoch. New secrets are sealed with its key, which only the current voters
+/// receive.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StartEpoch {
-    /// The present epoch plus one.
+    /// The new epoch, which must be the current epoch plus 1.
     pub epoch: u32,
-    /// The new data key, sealed to each voter that has the present one.
+    /// The new data key, sealed to each voter that has the current one.
     pub keys: BTreeMap<u64, Bytes>,
 }
 
@@ -28,8 +28,8 @@ impl StartEpoch {
             let problem = format!("epoch {} is in use, so {epoch} is not the next", fleet.epoch);
             return Err(Refusal::Epoch(problem));
         }
-        // The recipients must be exactly the holders. A missing voter could never decrypt a secret
-        // again; an extra server could decrypt them all.
+        // The recipients must be exactly the current key holders. A missing voter could never
+        // decrypt a secret again, and an extra server could decrypt all of them.
         if keys.keys().copied().collect::<BTreeSet<_>>() != holders || keys.is_empty() {
             let problem = format!("the voters are {holders:?} by now, the new data key was made for {:?}", keys.keys());
             return Err(Refusal::Epoch(problem));

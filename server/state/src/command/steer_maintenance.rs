@@ -2,27 +2,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, NodeId, PauseReason, Reason, Refusal, State, state::Context};
 
-/// An operator pauses or resumes a cluster's maintenance, or cancels its upgrade. No program on a
-/// machine is stopped by this, and nothing is taken back.
+/// Pauses or resumes a cluster's maintenance, or cancels its upgrade. This does not stop any
+/// process on a machine, and does not roll anything back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SteerMaintenance {
     /// The cluster.
     pub cluster: ClusterId,
-    /// What the operator wants.
+    /// The requested action.
     pub steering: Steering,
 }
 
-/// What an operator can do to a cluster's maintenance.
+/// An action that a user can take on a cluster's maintenance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 pub enum Steering {
-    /// Nothing new begins. Turns that have begun go on to their ends.
+    /// Starts no new work. Nodes whose maintenance has begun complete it.
     #[strum(serialize = "pause of the maintenance")]
     Pause,
-    /// Ends a pause, and all safety pauses.
+    /// Ends a user's pause and all safety pauses.
     #[strum(serialize = "end of the pause")]
     Resume,
-    /// Ends the upgrade where it is.
+    /// Stops the upgrade in its current state.
     #[strum(serialize = "cancellation of the upgrade")]
     CancelUpgrade,
 }

@@ -15,17 +15,17 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Removes what has expired, and admits machines that waited for a node to be away. It uses the
-/// command's timestamp, so that all replicas agree.
+/// Removes expired records, and re-admits pending machines whose former node has been disconnected
+/// long enough. Uses the command's timestamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
 
-/// Deleted bootstrap tokens are remembered for a day, for `muster token list`.
+/// How long expired bootstrap tokens are kept for `muster token list`: 1 day.
 const DELETED_TOKEN_KEPT_MS: u64 = 24 * 3600 * 1000;
 
 impl Sweep {
-    /// Something is due.
+    /// Checks whether a sweep at `now_ms` would change the state.
     pub fn is_due(state: &State, now_ms: u64) -> bool {
         state.bootstrap_tokens.values().any(|token| has_run_out(token, now_ms) || is_history(token, now_ms))
             || state.enrolment_tokens.values().any(|token| is_forgotten(token, now_ms))
@@ -72,7 +72,7 @@ impl Sweep {
     }
 }
 
-/// Takes tokens away, and names each for those who watch.
+/// Deletes the tokens that match `goes`, and notifies watchers of each.
 pub(super) fn forget_tokens<T>(
     tokens: &mut BTreeMap<TokenId, T>,
     changes: &mut Vec<Change>,
@@ -82,7 +82,8 @@ pub(super) fn forget_tokens<T>(
     tokens.retain(|_, token| !goes(token));
 }
 
-/// Tells the orders of a node that have waited too long for its machine.
+/// Returns a predicate for user-requested jobs that have waited too long for their disconnected
+/// node.
 fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
     let away_since_ms = node.attached.is_none().then_some(node.last_seen_ms);
     move |job| {
@@ -123,8 +124,9 @@ fn has_server_waited(server: &ServerRecord, now_ms: u64) -> bool {
     server.standing == ServerStanding::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
-/// Kubernetes' token cleaner removes an expired Secret within a second, whoever made it. A token
-/// that is not in the cluster yet does not expire: it gets its expiry when it is applied.
+/// Checks whether a bootstrap token has expired. Kubernetes' token cleaner deletes any expired
+/// token Secret within a second. A token that is not in the cluster yet does not expire, because it
+/// gets its expiry when its Secret is created.
 fn has_run_out(token: &BootstrapToken, now_ms: u64) -> bool {
     match token.state {
         BootstrapTokenState::Present | BootstrapTokenState::Ending => {
@@ -142,8 +144,8 @@ fn is_forgotten(token: &EnrolmentToken, now_ms: u64) -> bool {
     now_ms >= token.expires_ms.saturating_add(limits::ENROLMENT_TOKEN_KEPT_MS)
 }
 
-/// Whether a pending or denied machine is due for removal. A locked one is kept, because an
-/// operator should look at it.
+/// Checks whether a pending or denied machine is due for removal. A locked machine is kept for a
+/// user to review.
 fn has_waited(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()

@@ -3,8 +3,9 @@ use serde::{Deserialize, Serialize};
 use super::lock_node::led_cluster;
 use crate::{NodeId, Reason, Refusal, State, state::Context};
 
-/// Unlocks a node. A renewal that has no certificate yet is forgotten, so that either of two
-/// competing keys may ask again. An operator who distrusts the machine should remove it instead.
+/// Unlocks a node. A pending identity renewal without a certificate is discarded, so that either of
+/// two competing keys can request one again. A user who does not trust the machine should remove it
+/// instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnlockNode {

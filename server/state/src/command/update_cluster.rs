@@ -9,27 +9,27 @@ use crate::{
     state::Context,
 };
 
-/// Changes what an operator wrote about a cluster. Replies with the new revision; an equal spec is
-/// no change. Tokens for nodes that are no longer named are revoked, and machines that were held
-/// back are judged again.
+/// Updates a cluster's spec, and replies with the resulting revision. An identical spec does not
+/// change the revision. Tokens for nodes that the spec no longer names are revoked, and nodes that
+/// failed preflight are evaluated again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpdateCluster {
     /// The cluster.
     pub id: ClusterId,
-    /// The revision the caller compared with.
+    /// The spec revision that the caller read.
     pub revision: u64,
     /// The new spec.
     pub spec: ClusterSpec,
-    /// Tokens for nodes that the spec names.
+    /// Enrolment tokens for the nodes that the spec names.
     pub tokens: NodeTokens,
-    /// The cluster itself has confirmed the spec's endpoint. Without that, the endpoint can't
-    /// change once there is a control plane.
+    /// Whether the running cluster has confirmed the spec's endpoint. Otherwise the endpoint cannot
+    /// change once the cluster has a control plane.
     pub endpoint_confirmed: bool,
 }
 
 impl UpdateCluster {
-    /// An update of only the spec.
+    /// Creates an update that changes only the spec.
     #[must_use]
     pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {
         Self { id, revision, spec, tokens: NodeTokens::default(), endpoint_confirmed: false }
@@ -57,7 +57,7 @@ impl UpdateCluster {
         Ok(state.cluster(&id)?.revision)
     }
 
-    /// Whether it would be refused now; changes nothing.
+    /// Checks whether the command would be accepted now, without changing the state.
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         check_spec(&self.spec)?;
         state.check_node_tokens(&self.spec, &self.tokens)?;
@@ -102,8 +102,8 @@ fn names_that_left(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
     names.filter(|name| new.named_node(name).is_none()).cloned().collect()
 }
 
-/// A token that was made for one node must not let a machine in once that node is not wanted any
-/// more.
+/// Revokes the live enrolment tokens that are bound to the given node names, which were removed
+/// from the spec.
 fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeName>, context: Context) {
     let of_cluster = state.enrolment_tokens.values_mut().filter(|token| token.cluster == *cluster);
     let mut revoked = Vec::new();
@@ -120,7 +120,7 @@ fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeNa
 fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Result<(), Refusal> {
     let algorithm = |spec: &ClusterSpec| spec.key_algorithm.unwrap_or_default().to_string();
     let (was, is) = (&old.kubernetes, &new.kubernetes);
-    // An omitted value equals kubeadm's default written out.
+    // An omitted value is equivalent to kubeadm's default.
     let or = |text: &String, default: &str| if text.is_empty() { default.to_owned() } else { text.clone() };
     let [was_services, services] = [was, is].map(|own| or(&own.service_subnet, "10.96.0.0/12"));
     let [was_domain, domain] = [was, is].map(|own| or(&own.dns_domain, "cluster.local"));
@@ -149,7 +149,7 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
     Ok(())
 }
 
-/// Refuses a control-plane pool in a cluster to which only workers can be added.
+/// Rejects a control plane pool in a cluster to which only workers can be added.
 pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), Refusal> {
     match spec.pools.iter().position(|pool| pool.role == Role::ControlPlane) {
         Some(at) if !workers_only.is_empty() => Err(Refusal::invalid(
@@ -160,7 +160,7 @@ pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), 
     }
 }
 
-/// Checks what can be checked without knowing kubeadm.
+/// Validates the parts of a spec that do not depend on kubeadm.
 pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
     if spec.pools.len() > limits::POOLS_MAX {
         return Err(Refusal::full("spec.pools", limits::POOLS_MAX));

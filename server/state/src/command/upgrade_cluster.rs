@@ -11,23 +11,24 @@ use crate::{
     state::Context,
 };
 
-/// The survey of the operator's plan counts for the first stage if it is no older, milliseconds.
+/// The maximum age, in milliseconds, at which the survey from the upgrade plan is reused for the
+/// first stage.
 const SURVEY_AGE_MAX_MS: u64 = 120_000;
 
-/// An operator begins an upgrade of Kubernetes. The proposer has checked the versions against what
-/// the cluster runs.
+/// Starts a Kubernetes upgrade. The proposer has validated the versions against those that the
+/// cluster runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpgradeCluster {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The version of its oldest API server.
+    /// The version of the cluster's oldest API server.
     pub from: String,
-    /// The versions in their order.
+    /// The releases to upgrade through, in order.
     pub releases: Vec<Release>,
-    /// Also outside of the maintenance hours.
+    /// Whether to also run outside the maintenance hours.
     pub any_hour: bool,
-    /// Without a snapshot of etcd before each version.
+    /// Whether to skip the etcd snapshot before each version.
     pub no_snapshot: bool,
 }
 
@@ -61,7 +62,7 @@ impl UpgradeCluster {
         Ok(())
     }
 
-    /// Whether it would be refused now; changes nothing.
+    /// Checks whether the command would be accepted now, without changing the state.
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
         if let Some(upgrade) = state.cluster(&self.cluster)?.maintenance.running() {
             return Err(Refusal::Exists { kind: "an upgrade to".into(), name: upgrade.to().to_owned() });
@@ -72,7 +73,7 @@ impl UpgradeCluster {
         if let Some(fault) = self.releases.iter().flat_map(Release::faults).next() {
             return Err(Refusal::invalid("releases", fault));
         }
-        // Its end must not count for the new version.
+        // The result of a job from the cancelled upgrade must not count for the new version.
         let is_at_work = |node: &&Node| {
             node.maintenance_job().is_some_and(|job| job.kind != JobKind::Reboot)
                 || node.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Upgrade && it.is_at_work())
@@ -83,7 +84,7 @@ impl UpgradeCluster {
         })
     }
 
-    /// The versions and the digests of their files, for the audit log.
+    /// Describes the versions and the digests of their files, for the audit log.
     pub(crate) fn words(&self) -> String {
         let of_release = |release: &Release| {
             let files: Vec<String> =

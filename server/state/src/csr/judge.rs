@@ -1,4 +1,4 @@
-//! The rules.
+//! The rules for approving and denying CSRs.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ fn deny(why: impl Into<String>) -> CsrDecision {
 }
 
 impl State {
-    /// What is to happen to that request in that cluster now. Changes nothing;
+    /// Returns the current decision on a CSR, without changing the state.
     /// [`crate::command::DecideCsr`] commits it.
     #[must_use]
     pub fn judge_csr(&self, cluster: &ClusterId, uid: &str, claim: &CsrClaim) -> CsrDecision {
@@ -100,9 +100,9 @@ impl State {
         }
     }
 
-    /// Judges a request from a join line for one name. The first request is approved if it is
-    /// exactly what the kubelet of that name would ask for. The name rests on an operator's word;
-    /// no machine has proved it.
+    /// Evaluates a CSR from a join command that is bound to a node name. The first CSR is approved
+    /// if it exactly matches what a kubelet with that name would request. The name was chosen by a
+    /// user, and no machine has proved it.
     fn of_join_command(
         &self,
         cluster: &Cluster,
@@ -118,7 +118,7 @@ impl State {
             return Judgement { stolen: true, ..about(deny(why)) };
         }
         let seen = token.requests.iter().find(|seen| seen.uid == uid);
-        // A machine that joins by a printed line does not report its progress.
+        // A machine that uses a join command does not report its progress.
         let request = Request { token, seen, now_ms, kubelet_has_started: true };
         if !request.token_is_valid() {
             return about(deny(format!("bootstrap token {id} of the join line for {name} has ended")));
@@ -138,17 +138,17 @@ impl State {
         }
     }
 
-    /// The node name of the requester's join line, if any. The caller must then check first whether
-    /// that Node is Ready.
+    /// Returns the node name that the requester's join command is bound to, if any. The caller must
+    /// then check whether that Node is Ready before evaluating the CSR.
     #[must_use]
     pub fn line_name_of(&self, cluster: &ClusterId, claim: &CsrClaim) -> Option<&NodeName> {
         let token = self.bootstrap_tokens.get(&TokenId(claim.user.strip_prefix(TOKEN_USER)?.to_owned()))?;
         token.purpose.line_name().filter(|_| token.cluster == *cluster)
     }
 
-    /// Judges the renewal of a kubelet's client certificate, which must be for its own name and
-    /// nothing else. A kubelet that Muster does not know, because it joined by a printed line, may
-    /// renew: it gets no more than it has. A removed one may not.
+    /// Evaluates the renewal of a kubelet's client certificate, which must be for the kubelet's own
+    /// name only. A kubelet that Muster does not know, because it used a join command, may renew:
+    /// it gains no new access. A removed node may not.
     fn of_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
@@ -173,7 +173,7 @@ impl State {
     }
 }
 
-/// Why the node can't be the token's current holder, if it can't.
+/// Returns why the node is not the token's current holder, or `None` if it is.
 fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
     let token = &request.token.id;
     if node.locked.is_some() {
@@ -187,14 +187,15 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
     }
 }
 
-/// How the request differs from exactly what that node's kubelet asks for with a bootstrap token.
+/// Returns how the CSR differs from what the node's kubelet would request with a bootstrap token,
+/// or `None` if it matches.
 fn why_not_a_kubelets(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<String> {
     let group = bootstrap_group(&cluster.spec.name, role);
     why_not_a_clients(claim, name.as_str(), &["system:bootstrappers", &group])
 }
 
-/// How the request differs from exactly a request for that node's kubelet client certificate, made
-/// by a member of these groups.
+/// Returns how the CSR differs from a request for the node's kubelet client certificate by a member
+/// of `groups`, or `None` if it matches.
 fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
         return Some("it holds no certificate request that can be read".into());
@@ -253,7 +254,8 @@ fn belongs_to_another(cluster: &Cluster, place: &Placement, address: &str) -> bo
     cluster.spec.endpoint_host() == address || named.any(|node| node.has_address(address) && node.name != place.name)
 }
 
-/// RSA keys may encipher keys as well.
+/// Checks that the CSR has exactly the usages for `purpose`. Key encipherment is also allowed, for
+/// RSA keys.
 fn are_usages(claim: &CsrClaim, purpose: &str) -> bool {
     let needed = ["digital signature", purpose];
     let allowed = |usage: &String| needed.contains(&usage.as_str()) || usage == "key encipherment";

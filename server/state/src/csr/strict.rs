@@ -1,4 +1,4 @@
-//! Approval in strict mode: a request that is right is approved only when nobody else can have made
+//! CSR approval in strict mode: a valid CSR is approved only once no one else can have submitted
 //! one with the same bootstrap token.
 //!
 //! ```text
@@ -6,16 +6,16 @@
 //!     └──────────────────────────────^
 //! ```
 //!
-//! - `AwaitingKubelet`: the request came before its machine said that its kubelet starts. It may be
-//!   somebody else's.
-//! - `GracePeriod`: the kubelet has [`limits::CSR_GRACE_PERIOD_MS`] to send its own request, if
-//!   this one is not it.
-//! - `TokenRevoked`: the token is deleted. API servers accept it from their caches for up to
-//!   [`limits::TOKEN_FORGOTTEN_MS`] more.
-//! - `Approved`: no second request came.
+//! - `AwaitingKubelet`: the CSR arrived before the machine reported that its kubelet is starting,
+//!   so it may be from someone else.
+//! - `GracePeriod`: the kubelet has [`limits::CSR_GRACE_PERIOD_MS`] to submit its own CSR, in case
+//!   this one is not from the kubelet.
+//! - `TokenRevoked`: the token is deleted. API servers may accept it from their caches for another
+//!   [`limits::TOKEN_FORGOTTEN_MS`].
+//! - `Approved`: no second CSR arrived.
 //!
-//! A second request with the same token, at any time before, may come from a thief: both are
-//! denied and the token is revoked. [`Request::next_state`] holds all transitions.
+//! A second CSR with the same token at any earlier stage may come from an attacker, so both are
+//! denied and the token is revoked. [`Request::next_state`] defines all transitions.
 
 use super::{CsrClaim, CsrDecision, Judgement};
 use crate::{
@@ -25,17 +25,19 @@ use crate::{
     },
 };
 
-/// kubeadm's phases from the start of the kubelet on, in a join that is made in one call.
+/// The kubeadm phases at or after the start of the kubelet, for a join that runs as a single
+/// kubeadm call.
 const FROM_THE_KUBELET_ON: [&str; 3] = ["kubelet-start", "kubelet-wait-bootstrap", "etcd"];
 
-/// A valid request, and what is known about it.
+/// A valid CSR and its context.
 pub(super) struct Request<'a> {
-    /// The token it was made with.
+    /// The bootstrap token that authenticated the CSR.
     pub(super) token: &'a BootstrapToken,
-    /// How it was judged before.
+    /// The previous decision on the CSR, if any.
     pub(super) seen: Option<&'a JudgedRequest>,
     pub(super) now_ms: u64,
-    /// Its machine says that its kubelet has started: its own request is here, or comes soon.
+    /// Whether the machine has reported that its kubelet has started, so that the kubelet's own CSR
+    /// has arrived or will soon.
     pub(super) kubelet_has_started: bool,
 }
 
@@ -44,19 +46,20 @@ impl Request<'_> {
         self.seen.map(|seen| seen.hold).unwrap_or_default()
     }
 
-    /// Whether its token is valid for it: it works, or was revoked because of this request.
+    /// Checks whether the token is valid for this CSR: it is live, or was revoked because of this
+    /// CSR.
     pub(super) fn token_is_valid(&self) -> bool {
         match self.hold() {
             // The Secret exists before the state records it, but the node gets the token only after
             // that.
             Hold::NotHeld | Hold::AwaitingKubelet | Hold::GracePeriod => self.token.is_live(self.now_ms),
-            // It must have been deleted before it expired. Otherwise nobody saw the Secret go, and
-            // the cluster's clock may differ from ours.
+            // The token must have been deleted before it expired. Otherwise the Secret's deletion
+            // was not observed, and the cluster's clock may differ from ours.
             Hold::TokenRevoked | Hold::Approved => self.token.deleted_ms < self.token.expires_ms,
         }
     }
 
-    /// Approves the request, or holds it as long as strict mode asks for that.
+    /// Approves the CSR, or holds it for as long as strict mode requires.
     pub(super) fn approve_or_hold(&self, cluster: &Cluster, approved: Judgement) -> Judgement {
         let hold = self.next_state(cluster.spec.csr_approval() == CsrApproval::Strict);
         let why = match hold {
@@ -68,11 +71,11 @@ impl Request<'_> {
         Judgement { decision: CsrDecision::Hold(why.to_owned()), hold, ..approved }
     }
 
-    /// Returns the state that follows on the present one, or the present one while it has to wait.
+    /// Returns the CSR's next hold state, or the current one while it must keep waiting.
     fn next_state(&self, is_strict: bool) -> Hold {
         match self.hold() {
             Hold::NotHeld if !is_strict || self.seen.is_some_and(|seen| seen.approved) => Hold::NotHeld,
-            // The cluster was strict when the request came, and is not any more.
+            // The cluster was in strict mode when the CSR arrived, but no longer is.
             Hold::AwaitingKubelet | Hold::GracePeriod | Hold::TokenRevoked if !is_strict => Hold::Approved,
             Hold::NotHeld | Hold::AwaitingKubelet if self.kubelet_has_started => Hold::GracePeriod,
             Hold::NotHeld | Hold::AwaitingKubelet => Hold::AwaitingKubelet,
@@ -88,28 +91,29 @@ impl Request<'_> {
         self.seen.is_some_and(|seen| self.now_ms >= seen.at_ms.saturating_add(limits::CSR_GRACE_PERIOD_MS))
     }
 
-    /// No API server accepts the token any more.
+    /// Checks whether the token has expired from the caches of all API servers.
     fn token_is_forgotten(&self) -> bool {
         self.token.forgotten_at_ms().is_some_and(|at_ms| self.now_ms >= at_ms)
     }
 }
 
-/// What the leader has to do about a request.
+/// The action that the leader must take on a CSR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NextAction {
-    /// Nothing: its state has not changed.
+    /// No action: the CSR's state has not changed.
     KeepWaiting,
-    /// Nothing: its token is deleted, and API servers still have it in their caches.
+    /// No action: the CSR's token is deleted, but API servers may still have it cached.
     AwaitCaches,
-    /// Decide all other pending requests, then this one: it was held, and would be approved now.
+    /// Decide all other pending CSRs first, then this one, which was held and would now be
+    /// approved.
     CheckOtherRequests,
-    /// Decide it.
+    /// Decide the CSR now.
     Decide,
 }
 
 impl State {
-    /// Returns what has to be done about a request at `now_ms`. It decides nothing: only the
-    /// command that follows does, by its own stamp.
+    /// Returns the action to take on a CSR at `now_ms`. This is advisory: the command that follows
+    /// makes the decision, using its own timestamp.
     #[must_use]
     pub fn next_csr_action(&self, cluster: &ClusterId, uid: &str, claim: &CsrClaim, now_ms: u64) -> NextAction {
         self.next_action_at(cluster, uid, claim, now_ms.max(self.now_ms))
@@ -137,7 +141,7 @@ impl State {
         token.is_some_and(|token| token.forgotten_at_ms().is_some())
     }
 
-    /// The request's hold when it was last judged.
+    /// Returns the CSR's hold state from when it was last evaluated.
     fn hold_of(&self, judgement: &Judgement, uid: &str) -> Hold {
         let of_node = judgement.node.as_ref().and_then(|id| self.nodes.get(id)).map(|node| &node.requests);
         let of_join_command = || Some(&self.bootstrap_tokens.get(judgement.token.as_ref()?)?.requests);
@@ -147,7 +151,7 @@ impl State {
         seen.map(|seen| seen.hold).unwrap_or_default()
     }
 
-    /// Whether a request that came with that token is held.
+    /// Checks whether any CSR that was made with the token is being held.
     #[must_use]
     pub fn holds_for(&self, token: &BootstrapToken) -> bool {
         let node = token.purpose.node().and_then(|node| self.nodes.get(node)).map(|node| &node.requests);
@@ -155,8 +159,8 @@ impl State {
         seen.any(|seen| seen.token.as_ref() == Some(&token.id) && seen.hold.is_waiting())
     }
 
-    /// Ends the hold of all requests that came with a token, because an operator revoked it.
-    /// Returns whether there were any.
+    /// Ends the hold on all CSRs that were made with a token, after a user has revoked it. Returns
+    /// `true` if any were held.
     pub(crate) fn end_holds(&mut self, token: &TokenId) -> bool {
         let of_nodes = self.nodes.values_mut().flat_map(|node| &mut node.requests);
         let of_lines = self.bootstrap_tokens.get_mut(token).into_iter().flat_map(|token| &mut token.requests);
@@ -170,7 +174,8 @@ impl State {
 }
 
 impl BootstrapToken {
-    /// The time from which no API server accepts it; `None` while it is, or may be, in the cluster.
+    /// Returns the time from which no API server accepts the token, in Unix milliseconds. Returns
+    /// `None` while its Secret may still exist.
     #[must_use]
     pub fn forgotten_at_ms(&self) -> Option<u64> {
         let is_gone = self.state == BootstrapTokenState::Deleted && self.deleted_ms != 0;
@@ -179,12 +184,12 @@ impl BootstrapToken {
 }
 
 impl Node {
-    /// Whether its agent has reported that kubeadm has reached, or passed, the point where the
-    /// kubelet requests its certificate.
+    /// Checks whether the agent has reported that kubeadm has reached the point where the kubelet
+    /// requests its certificate.
     pub(crate) fn has_come_to_its_kubelet(&self) -> bool {
         self.steps.iter().any(|step| {
-            // The kubelet of a control plane that joins in steps asks its own API server, which
-            // needs its own etcd.
+            // In a multi-step control plane join, the kubelet submits its CSR to the local API
+            // server, which needs the local etcd.
             if matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish) {
                 return matches!(step.state, JobState::Running | JobState::Done);
             }

@@ -1,4 +1,5 @@
-//! Removed machines by key and by hardware mark, which a returning machine still has.
+//! Indexes removed machines by key and by hardware identifier, to recognise them if they enrol
+//! again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +27,8 @@ impl Index {
         Mark::of(&removed.hardware).for_each(|mark| take(&mut self.removed.marks, &mark, id));
     }
 
-    /// Removed machines with that key, then those with a mark of that hardware.
+    /// Returns the removed machines with this key, followed by those that share a hardware
+    /// identifier with `facts`.
     pub(crate) fn removed_like<'a>(&'a self, key: &Digest, facts: &Facts) -> impl Iterator<Item = &'a NodeId> {
         let of_marks = Mark::of(facts).filter_map(|mark| self.removed.marks.get(&mark));
         self.removed.keys.get(key).into_iter().chain(of_marks).flatten()

@@ -1,4 +1,4 @@
-//! Makes the planner's view from the records.
+//! Builds the planner's view of a cluster from the records.
 
 use muster_cluster::{
     drain::REBOOT_REQUIRED,
@@ -17,11 +17,11 @@ use crate::{
     },
 };
 
-/// For this long a round's list of Nodes that are not available is trusted.
+/// How long the list of unavailable Nodes from a drain round is considered current.
 const ROUND_FRESH_MS: u64 = 15_000;
-/// For this long a machine is trusted to be empty, and the members of etcd to answer.
+/// How long a completed drain, or a healthy response from the etcd members, is considered current.
 const TRUSTED_MS: u64 = 60_000;
-/// A machine that still wants a reboot after one gets the next only after this time.
+/// The minimum time between reboots of a machine that still reports that it needs one.
 const REBOOT_PAUSE_MS: u64 = 12 * 3_600_000;
 
 impl Node {
@@ -33,15 +33,15 @@ impl Node {
             && !(self.facts.ephemeral_state && self.is_control_plane())
     }
 
-    /// What it lacks of the version that is worked on.
+    /// Returns the jobs that the node still needs for the current upgrade version.
     fn needs(&self, upgrade: &ClusterUpgrade, version: Option<Numbers>) -> Needs {
         let is_diskless = self.boots_its_version();
-        // The image that a diskless machine boots has one version: the last.
+        // A diskless machine's image has only one version: the upgrade's last.
         let is_left_out = self.maintenance.skipped_in == upgrade.number
             || (is_diskless && upgrade.at + 1 < upgrade.releases.len())
             || (!self.has_joined() && self.has_stopped() && !self.is_returning());
         let lacks = |kind| !self.has_done(upgrade, kind);
-        // In its turn the new kubelet may be on its disk, and not run yet.
+        // During the node's turn, the new kubelet may be installed but not running yet.
         let is_in_turn = self.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Upgrade);
         let was_there = self.runs_at_least(version) && lacks(JobKind::FetchPrograms) && !is_in_turn;
         if is_left_out || was_there || !lacks(JobKind::UpgradeKubelet) {
@@ -60,7 +60,8 @@ impl Node {
 }
 
 impl Cluster {
-    /// Whether all members of its etcd but that one answer, by a survey from that time or later.
+    /// Checks whether all etcd members except `but` responded, in a survey that started at or after
+    /// `from_ms`.
     fn do_members_answer(&self, from_ms: u64, but: Option<&str>) -> bool {
         let answer = |mut survey: Survey| {
             let had_members = !survey.etcd.is_empty();
@@ -82,7 +83,7 @@ impl State {
             machines.iter().zip(nodes).filter(|(machine, node)| node.has_joined() || machine.counts_as_down());
         members.for_each(|(machine, _)| sizes[machine.pool] += 1);
         let verdict = cluster.etcd_verdict();
-        // A control plane that has joined late is upgraded in the next stage, before any kubelet.
+        // A control plane that joined late is upgraded in the next stage, before any kubelet.
         let reports_version = |node: &Node| {
             cluster.health.api_server_versions.get(&node.label()).and_then(|text| Numbers::of(text)) >= version
                 || upgrade.is_some_and(|upgrade| node.needs(upgrade, version).control_plane)
@@ -113,7 +114,7 @@ impl State {
 
     fn machine(&self, cluster: &Cluster, node: &Node, version: Option<Numbers>, now_ms: u64) -> Machine {
         let (own, place, upgrade) = (&node.maintenance, node.placement(), cluster.maintenance.running());
-        // A pool can't be taken out of the file while it has a node.
+        // A pool cannot be removed from the spec while it has a node.
         let pool = cluster.spec.pools.iter().position(|pool| place.is_some_and(|place| place.pool == pool.name));
         let (turn, has_joined, control_plane) = (own.turn.as_ref(), node.has_joined(), node.is_control_plane());
         let able = node.why_unable().is_none();
@@ -124,7 +125,7 @@ impl State {
             let is_well = || why_down(node).is_none() && cluster.do_members_answer(turn.step_ms, None);
             turn.step == Step::Returning && able && node.counts_as_ready() && is_ready && (!control_plane || is_well())
         };
-        // A round also says whether a machine is Ready after its reboot.
+        // A drain round also shows whether a machine is Ready after its reboot.
         let is_round_due = |turn: &Turn| {
             let is_due = now_ms.saturating_sub(record.round_ms) >= pause_ms(now_ms.saturating_sub(turn.step_ms));
             turn.is_round_due(now_ms) || (turn.step == Step::Returning && is_due && !is_back(turn))

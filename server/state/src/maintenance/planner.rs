@@ -1,8 +1,11 @@
-//! What may begin now in a cluster's maintenance, and what the rest waits for: a pure function of a
-//! small view.
+//! The maintenance planner: a pure function that decides what may start now in a cluster, and what
+//! the rest is waiting for.
 //!
-//! It holds three rules. One control plane is stopped at a time. No worker is taken down while its
-//! pool has as many down as its budget. No kubelet is upgraded before all API servers.
+//! It enforces three rules:
+//!
+//! - Only one control plane is stopped at a time.
+//! - No worker is taken down while its pool's budget of unavailable nodes is used up.
+//! - No kubelet is upgraded before all API servers.
 
 use super::{Etcd, Machine, Move, Needs, Plan, View, Wait};
 use crate::record::{
@@ -10,18 +13,18 @@ use crate::record::{
     maintenance::{Purpose, Stage, Step},
 };
 
-/// What is counted in a pool.
+/// The planner's counters for one pool.
 #[derive(Clone, Copy, Default)]
 struct Counts {
-    /// Machines that are down, also by their turns.
+    /// The number of machines that are down, including those in maintenance.
     down: u32,
-    /// Turns that end by themselves.
+    /// The number of maintenance turns that end without user action.
     turns: u32,
-    /// A machine has got the version, so the others follow in waves.
+    /// Whether one machine has been upgraded, so that the others can follow in batches.
     proved: bool,
-    /// A turn of the upgrade drains without trouble, or is past that.
+    /// Whether a machine in the upgrade is draining normally or has finished draining.
     has_first: bool,
-    /// A turn of the upgrade has got its job.
+    /// Whether a machine in the upgrade has been given its job.
     first_works: bool,
 }
 
@@ -30,20 +33,20 @@ struct Planner<'a> {
     plan: Plan,
     pools: Vec<Counts>,
     has_failure: bool,
-    /// The control planes that are stopped, or not known to run well again.
+    /// The control planes that are stopped, or not yet known to be healthy again.
     stopped: Vec<usize>,
-    /// A control plane has a turn that ends by itself.
+    /// Whether a control plane has a maintenance turn that ends without user action.
     has_plane_turn: bool,
-    /// The machines that got a job or a turn in this plan.
+    /// Whether each machine was given a job or a turn in this plan.
     moved: Vec<bool>,
 }
 
-/// Plans the next moves. They may be made all together, or only the first few of them.
+/// Plans the next maintenance moves. It is safe to apply all of them or only a prefix.
 pub fn plan(view: &View) -> Plan {
     let mut planner = Planner::new(view);
     (0..view.machines.len()).for_each(|at| planner.go_on(at));
     view.stage.into_iter().for_each(|stage| planner.upgrade(stage));
-    // With the end of an upgrade, machines that were skipped count against their budgets again.
+    // When an upgrade ends, skipped machines count against their budgets again.
     if !planner.plan.moves.contains(&Move::EndVersion) {
         planner.begin_turns();
     }
@@ -82,7 +85,7 @@ impl<'a> Planner<'a> {
         self.view.machines.iter().enumerate()
     }
 
-    /// Whether something new may begin. If not, the reason is noted.
+    /// Checks whether new work may start, and records the wait reason if not.
     fn may_begin(&mut self, keeps_hours: bool) -> bool {
         if self.view.paused {
             self.wait(Wait::Paused);
@@ -94,7 +97,7 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Opens a job if the machine can take it now. If not, the reason is noted.
+    /// Opens a job if the machine can take it now, and records the wait reason if not.
     fn open(&mut self, at: usize, kind: JobKind) {
         let machine = &self.view.machines[at];
         let needs_permit = machine.control_plane && kind.permit().is_some();
@@ -111,7 +114,7 @@ impl<'a> Planner<'a> {
             self.moved[at] = true;
             return self.plan.moves.push(Move::DrainAgain(at));
         }
-        // The jobs of an upgrade ask the other members themselves.
+        // Upgrade jobs check the other etcd members themselves.
         if needs_permit && kind == JobKind::Reboot && !machine.others_answer {
             self.plan.survey = true;
             return self.wait(Wait::Etcd);
@@ -122,7 +125,7 @@ impl<'a> Planner<'a> {
         self.plan.moves.push(Move::Open(at, kind));
     }
 
-    /// Goes on with what has begun on one machine.
+    /// Continues the maintenance that has already started on one machine.
     fn go_on(&mut self, at: usize) {
         let machine = &self.view.machines[at];
         self.plan.round |= machine.round_due;
@@ -153,7 +156,7 @@ impl<'a> Planner<'a> {
 
     fn upgrade(&mut self, stage: Stage) {
         let view = self.view;
-        // A machine that joins later fetches at once, whatever the others do.
+        // A machine that joins later downloads immediately, regardless of the stage.
         for (at, _) in self.machines().filter(|(_, it)| stage > Stage::Check && it.needs.fetch && !it.is_at_work()) {
             if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::FetchPrograms) }
         }
@@ -186,7 +189,8 @@ impl<'a> Planner<'a> {
         self.plan.moves.extend(next.map(Move::Enter));
     }
 
-    /// The next stage by what etcd has said; `if_old` if it needs the step.
+    /// Returns the next stage based on etcd's status: `if_fit` if etcd is compatible, or `if_old`
+    /// if it needs the intermediate upgrade.
     fn etcd(&mut self, if_fit: Stage, if_old: Option<Stage>) -> Option<Stage> {
         match self.view.etcd {
             Etcd::Fit => return Some(if_fit),
@@ -198,10 +202,11 @@ impl<'a> Planner<'a> {
         None
     }
 
-    /// Gives the next control plane that job. True if none needs it any more.
+    /// Opens a job of this kind on the next control plane. Returns `true` if no control plane still
+    /// needs it.
     fn control_planes(&mut self, kind: JobKind) -> bool {
         let needs = |it: &Machine| if kind == JobKind::UpgradeEtcd { it.needs.etcd } else { it.needs.control_plane };
-        // One that was interrupted is the next again, since the order does not change.
+        // The order is stable, so an interrupted control plane is picked again.
         let Some((at, next)) = self.machines().find(|(_, it)| needs(it)) else { return true };
         let is_under_way = self.machines().any(|(_, it)| it.job == Some(kind));
         if !is_under_way && self.may_begin(true) && !next.needs.fetch && !next.is_at_work() {
@@ -210,7 +215,7 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// What operators have asked for comes first.
+    /// Starts new maintenance turns, user requests first.
     fn begin_turns(&mut self) {
         let view = self.view;
         let is_free = |it: &Machine| !it.is_in_turn() && it.job.is_none() && !it.failed;
@@ -229,7 +234,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Begins a turn if there is room for it. If not, the reason is noted.
+    /// Starts a maintenance turn if the budget allows it, and records the wait reason if not.
     fn begin(&mut self, at: usize, purpose: Purpose, now: bool) {
         let machine = &self.view.machines[at];
         let (pool, budget) = (self.pools[machine.pool], self.view.budgets[machine.pool]);
@@ -249,7 +254,7 @@ impl<'a> Planner<'a> {
             return self.wait(Wait::First(machine.pool));
         } else if !now {
             self.plan.round |= !self.view.knows_who_is_down;
-            // A machine that is down anyway takes nothing more from its pool.
+            // A machine that is already down uses no additional budget.
             if pool.turns >= budget || (pool.down >= budget && !is_counted) {
                 return self.wait(Wait::Budget(machine.pool));
             } else if !self.view.knows_who_is_down {

@@ -1,5 +1,4 @@
-//! What follows when a job of an upgrade or a reboot has ended, or the leader has recorded
-//! a drain or a survey.
+//! Records the results of upgrade and reboot jobs, drain rounds and surveys.
 
 use muster_cluster::{
     claim,
@@ -15,15 +14,16 @@ use crate::{
     },
 };
 
-/// Items that are kept of each list of a survey.
+/// The maximum number of items kept in each list of a survey.
 const LISTED_MAX: usize = 64;
-/// Turns of removed machines that a cluster keeps: a wave of a large pool.
+/// The maximum number of maintenance turns of removed nodes kept per cluster: enough for one batch
+/// of a large pool.
 const LEFT_TURNS_MAX: usize = 1_000;
-/// The pause after a failed survey or round, for each failure in a row, and the longest one.
+/// The backoff per consecutive failed survey or drain round, and the maximum backoff.
 const PAUSE_MS: (u64, u64) = (1_000, 30_000);
 
 impl State {
-    /// A machine's own job has ended.
+    /// Records the result of a node's upgrade or reboot job.
     pub(crate) fn note_worked(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
@@ -59,8 +59,8 @@ impl State {
         }
     }
 
-    /// Stops the cluster's maintenance at this machine. After a cancelled upgrade nothing is left
-    /// to stop, and the machine only stays cordoned.
+    /// Halts the cluster's maintenance because this node failed. After a cancelled upgrade there is
+    /// nothing to halt, and the node only stays cordoned.
     pub(crate) fn fail_maintenance(&mut self, id: &NodeId, why: &str) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
@@ -78,14 +78,14 @@ impl State {
         self.node_event(true, Reason::MaintenanceFailed, why.to_owned(), id);
     }
 
-    /// Lets the job that failed run again. Nothing is reset.
+    /// Retries the node's failed maintenance job, without resetting the node.
     pub(crate) fn retry_maintenance(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.maintenance.failure = None;
         let is_worker = !node.is_control_plane();
         if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.is_at_work()) {
-            // Somebody may have uncordoned it since. A control plane that has failed may have left
-            // no API server to drain it with.
+            // Drain a worker again, because it may have been uncordoned since. A failed control
+            // plane may have left no API server to drain it with.
             turn.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
             turn.boot_id = None;
         }
@@ -94,13 +94,13 @@ impl State {
         self.touch(id);
     }
 
-    /// Notes progress, or an operator's decision.
+    /// Records that the cluster's maintenance has progressed, or that a user has changed it.
     pub(crate) fn note_moved(&mut self, id: &ClusterId) {
         self.clusters.get_mut(id).into_iter().for_each(|cluster| cluster.maintenance.moved_ms = self.now_ms);
         self.changes.push(Change::Cluster(id.clone()));
     }
 
-    /// Records whether a survey or a round has failed, and the backoff before the next one.
+    /// Records whether a survey or a drain round failed, and the backoff before the next one.
     pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<String>) {
         let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
         record.failures = if problem.is_none() { 0 } else { record.failures.saturating_add(1) };
@@ -111,7 +111,7 @@ impl State {
 
     pub(crate) fn note_survey(&mut self, id: &ClusterId, asked_ms: u64, mut survey: Survey) {
         let Some(cluster) = self.clusters.get_mut(id) else { return };
-        // The names of control planes must not fall off.
+        // Sort control planes first, so that truncation keeps their names.
         survey.not_ready.sort_by_key(|name| !survey.control_planes.contains(name));
         survey.etcd.truncate(LISTED_MAX);
         survey.deprecated.truncate(LISTED_MAX);
@@ -123,7 +123,8 @@ impl State {
         (cluster.maintenance.survey, cluster.maintenance.survey_ms) = (serde_json::json!(survey).to_string(), asked_ms);
     }
 
-    /// Takes only what was asked, and only for turns that are still at that step.
+    /// Records the result of a drain round. Only requested Nodes count, and only if their turns are
+    /// still at the same step.
     pub(crate) fn note_round(&mut self, id: &ClusterId, asked: &Drain, found: &Drained, started_ms: u64) {
         let known = |state: &Self, name: &str| state.index.by_name(id, &NodeName::parse(name).ok()?).cloned();
         let covered = |state: &Self, name: &str| {
@@ -172,7 +173,8 @@ impl State {
         }
     }
 
-    /// `lifted` is `Some` if Muster's cordon is gone, and says whether somebody else's stays.
+    /// Records the result of an uncordon. `lifted` is `Some` if Muster's cordon was removed, and is
+    /// `true` if another party's cordon remains.
     fn note_uncordon(&mut self, id: &NodeId, lifted: Option<bool>) {
         let now_ms = self.now_ms;
         let Some(own) = self.nodes.get_mut(id).map(|node| &mut node.maintenance) else { return };
@@ -186,8 +188,8 @@ impl State {
         self.node_event(is_cordoned, Reason::MaintenanceEnded, text, id);
     }
 
-    /// Keeps the turn of a machine whose record goes. Its Node stays cordoned, and the machine may
-    /// come back under a new record.
+    /// Keeps the maintenance turn of a node that is being removed. Its Node stays cordoned, and the
+    /// machine may return under a new record.
     pub(crate) fn keep_turn_of(&mut self, node: &Node) {
         let (Some(turn), Some(place)) = (node.maintenance.turn.clone(), node.placement()) else { return };
         let Some(left) = self.clusters.get_mut(&place.cluster).map(|it| &mut it.maintenance.left_turns) else { return };
@@ -198,8 +200,8 @@ impl State {
         }
     }
 
-    /// After a backup was restored or the data went back, the records show the past. So nothing
-    /// goes on by itself: a machine that they call drained may be full of Pods.
+    /// Suspends all maintenance after a restore or a rollback. The records are stale, so a machine
+    /// that is recorded as drained may be running Pods.
     pub(crate) fn hold_maintenance(&mut self) {
         for cluster in self.clusters.values_mut() {
             let record = &mut cluster.maintenance;
@@ -219,7 +221,7 @@ impl State {
         }
     }
 
-    /// Has the members of etcd asked again, since one has joined them.
+    /// Requires a new etcd survey, because a member has joined.
     pub(crate) fn note_new_member(&mut self, id: &ClusterId) {
         if let Some(upgrade) = self.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) {
             upgrade.survey_from_ms = self.now_ms;
@@ -227,7 +229,7 @@ impl State {
         }
     }
 
-    /// Notes that a machine is back from its reboot.
+    /// Records that a machine is back after its reboot.
     pub(crate) fn note_return(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
@@ -253,7 +255,8 @@ impl Node {
         own.done.extend((!own.done.contains(&kind)).then_some(kind));
     }
 
-    /// Drops its job and its failure. If it has a turn, it stays cordoned.
+    /// Drops the node's maintenance job and failure. If the node has a maintenance turn, it stays
+    /// cordoned.
     pub(crate) fn hold(&mut self, why: &str, now_ms: u64) {
         self.withdraw_jobs(Job::is_maintenance, why, now_ms);
         self.maintenance.failure = None;
@@ -261,8 +264,8 @@ impl Node {
         turn.into_iter().for_each(|turn| turn.enter(Step::Held, now_ms));
     }
 
-    /// Takes it out of the upgrade. A machine that may be half upgraded stays cordoned, and a job
-    /// that may run on it now is left to end.
+    /// Removes the node from the upgrade. A node that may be partly upgraded stays cordoned, and a
+    /// job that may be running is allowed to finish.
     pub(crate) fn leave_upgrade(&mut self, why: &str, now_ms: u64) {
         let is_of_reboot =
             self.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Reboot && it.is_at_work());

@@ -1,126 +1,128 @@
-//! What the planner is given, and what it answers. Machines are named by their place in
-//! [`View::machines`], pools by theirs in [`View::budgets`].
+//! The planner's input and output types. Machines are identified by their index in
+//! [`View::machines`], and pools by their index in [`View::budgets`].
 
 use crate::record::{
     JobKind,
     maintenance::{Asked, Purpose, Stage, Step},
 };
 
-/// All that the planner knows of a cluster.
+/// The planner's input: a summary of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct View {
-    /// The stage of the upgrade that runs.
+    /// The stage of the running upgrade, if any.
     pub stage: Option<Stage>,
-    /// An operator or Muster itself has paused it.
+    /// Whether a user or Muster has paused the cluster's maintenance.
     pub paused: bool,
-    /// It is a time in which machines may be touched.
+    /// Whether the current time is within the maintenance hours.
     pub in_hours: bool,
-    /// What its etcd has said.
+    /// The compatibility of etcd with the upgrade version.
     pub etcd: Etcd,
-    /// The members of etcd that need the step are known, and the machines have fetched its image.
+    /// Whether the etcd members that need the intermediate upgrade are known, and the machines have
+    /// pulled its image.
     pub has_etcd_step: bool,
-    /// A member has joined etcd, or has taken the step, since they were last asked.
+    /// Whether an etcd member has joined or was upgraded since the last survey.
     pub etcd_has_changed: bool,
-    /// The snapshot before this version is there, or none is wanted.
+    /// Whether the etcd snapshot for this version has been taken, or none is required.
     pub has_snapshot: bool,
-    /// All API servers report the version, and settings were reconciled since the last one changed.
+    /// Whether all API servers report the new version, and settings have been reconciled since the
+    /// last one was upgraded.
     pub settings_kept: bool,
-    /// A round has told a moment ago which Nodes are not available.
+    /// Whether a recent drain round has reported which Nodes are unavailable.
     pub knows_who_is_down: bool,
-    /// For each pool, how many of its machines may be down.
+    /// The number of machines that may be unavailable in each pool.
     pub budgets: Vec<u32>,
-    /// Its machines.
+    /// The cluster's machines.
     pub machines: Vec<Machine>,
 }
 
-/// Whether etcd can go to the version of the upgrade.
+/// The compatibility of etcd with the version of an upgrade.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Etcd {
-    /// Its members have to be asked, or one of them is not well.
+    /// The members have not been queried yet, or one of them is unhealthy.
     #[default]
     Unknown,
     /// A member is older than 3.5, so the job `upgrade-etcd` is not enough.
     TooOld,
     /// A member needs the job `upgrade-etcd` first.
     Old,
-    /// All members answer, vote, and are new enough.
+    /// All members are reachable voters with a recent enough version.
     Fit,
 }
 
-/// All that the planner knows of a machine.
+/// The planner's summary of one machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Machine {
-    /// Its place in [`View::budgets`].
+    /// The index of the machine's pool in [`View::budgets`].
     pub pool: usize,
-    /// It is a control plane.
+    /// Whether the machine is a control plane.
     pub control_plane: bool,
-    /// It takes a new version by a reboot.
+    /// Whether the machine is upgraded by rebooting into a new image.
     pub diskless: bool,
-    /// Its join is under way.
+    /// Whether the machine is joining the cluster.
     pub joining: bool,
-    /// Its agent can be given a job.
+    /// Whether the machine's agent can be given a job.
     pub able: bool,
-    /// It is not available for a reason other than its turn.
+    /// Whether the machine is unavailable for a reason other than its own maintenance.
     pub down: bool,
-    /// Of a control plane: another one is down, joins, or holds the permit.
+    /// For a control plane: whether another one is down, is joining or holds the permit.
     pub hindered: bool,
-    /// An unhealthy condition of the cluster holds back its control plane jobs.
+    /// Whether an unhealthy cluster condition blocks the machine's control plane jobs.
     pub degraded: bool,
-    /// An unhealthy condition of the cluster holds back its drain.
+    /// Whether an unhealthy cluster condition blocks draining the machine.
     pub unsafe_to_drain: bool,
-    /// An operator has left it out of the upgrade, and of the budget.
+    /// Whether a user has excluded the machine from the upgrade and from its pool's budget.
     pub skipped: bool,
-    /// The jobs that it still needs for the version of the upgrade.
+    /// The jobs that the machine still needs for the current upgrade version.
     pub needs: Needs,
-    /// It has got that version in its turn.
+    /// Whether the machine's kubelet was upgraded to the current upgrade version.
     pub upgraded: bool,
-    /// What an operator has asked for.
+    /// The drain or reboot that a user has requested, if any.
     pub asked: Option<Asked>,
-    /// It needs a reboot, and its pool allows that.
+    /// Whether the machine needs a reboot and its pool allows automatic reboots.
     pub wants_reboot: bool,
-    /// Purpose and step of its turn.
+    /// The purpose and step of the machine's maintenance turn, if it has one.
     pub turn: Option<(Purpose, Step)>,
-    /// Its turn goes on beside a failure.
+    /// Whether the machine's maintenance continues even if another machine has failed.
     pub urgent: bool,
-    /// It has been draining for a while.
+    /// Whether the machine's drain is taking unusually long.
     pub slow: bool,
-    /// It was drained so long ago that Pods may be back.
+    /// Whether the machine was drained so long ago that it may have Pods again.
     pub drained_long_ago: bool,
-    /// Of a control plane that is drained: the other members of etcd have answered since.
+    /// For a drained control plane: whether the other etcd members have responded since the drain.
     pub others_answer: bool,
-    /// Its turn needs a round of evictions now.
+    /// Whether the machine needs a drain round now.
     pub round_due: bool,
-    /// After its reboot it is well again.
+    /// Whether the machine is healthy again after its reboot.
     pub is_back: bool,
-    /// Its open job of an upgrade or a reboot.
+    /// The machine's open upgrade or reboot job, if any.
     pub job: Option<JobKind>,
-    /// Its last one failed.
+    /// Whether the machine's last maintenance job failed.
     pub failed: bool,
 }
 
-/// The jobs of one version.
+/// The jobs that a machine still needs for one upgrade version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// `fetch-programs`.
+    /// Whether the job `fetch-programs` is needed.
     pub fetch: bool,
-    /// `upgrade-etcd`.
+    /// Whether the job `upgrade-etcd` is needed.
     pub etcd: bool,
-    /// `upgrade-control-plane`.
+    /// Whether the job `upgrade-control-plane` is needed.
     pub control_plane: bool,
-    /// `upgrade-kubelet`, or a reboot in its place.
+    /// Whether the job `upgrade-kubelet` is needed, or a reboot for a diskless machine.
     pub kubelet: bool,
 }
 
-/// Something that is to happen now.
+/// An action that the planner has decided to take now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Move {
     /// The upgrade enters this stage.
     Enter(Stage),
-    /// All machines have the version.
+    /// All machines have the current version, so the upgrade moves to its next version or ends.
     EndVersion,
-    /// The machine gets a job.
+    /// The machine is given a job.
     Open(usize, JobKind),
-    /// The machine's turn begins.
+    /// The machine's maintenance turn starts with a drain.
     Begin(usize, Purpose),
     /// The machine is drained once more before its job.
     DrainAgain(usize),
@@ -128,65 +130,65 @@ pub enum Move {
     Return(usize),
 }
 
-/// Why something does not happen now.
+/// A reason why maintenance is waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Wait {
     /// The machine's job has failed.
     Failed(usize),
-    /// No step brings etcd to what the version needs.
+    /// etcd is too old for Muster to upgrade it to a compatible version.
     EtcdTooOld,
-    /// An operator or Muster itself has paused it.
+    /// A user or Muster has paused the cluster's maintenance.
     Paused,
-    /// It is not within the maintenance hours.
+    /// The current time is outside the maintenance hours.
     Hours,
-    /// The machine's agent can't be given its job.
+    /// The machine's agent cannot be given its job.
     Unable(usize),
-    /// The control plane may not be stopped beside another one.
+    /// The control plane cannot be stopped while another one is down or busy.
     Hindered(usize),
-    /// An unhealthy condition of the cluster holds back the machine's maintenance.
+    /// An unhealthy cluster condition blocks the machine's maintenance.
     Unhealthy(usize),
-    /// The machine still has Pods.
+    /// The machine still has Pods to evict.
     Pods(usize),
-    /// The machine is not well yet after its reboot.
+    /// The machine is not healthy yet after its reboot.
     Return(usize),
-    /// The machine's job is open.
+    /// The machine's job has not finished.
     Job(usize),
-    /// The machine's cordon is being lifted.
+    /// The machine is being uncordoned.
     Uncordon(usize),
-    /// As many machines of the pool are down as may be.
+    /// The pool's budget of unavailable machines is used up.
     Budget(usize),
-    /// The first machine of the pool has not got the version yet.
+    /// The pool's first machine has not been upgraded yet.
     First(usize),
-    /// The members of etcd are asked, and all must answer.
+    /// The etcd members are being queried, and all must respond.
     Etcd,
-    /// A snapshot is being taken.
+    /// An etcd snapshot is being taken.
     Snapshot,
-    /// What was set is being checked.
+    /// The cluster's settings are being reconciled.
     Settings,
-    /// A round must show which Nodes are not available.
+    /// A drain round must first report which Nodes are unavailable.
     Round,
 }
 
-/// What the planner has found.
+/// The planner's output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// In their order.
+    /// The moves to apply, in order.
     pub moves: Vec<Move>,
-    /// The most important first, each once.
+    /// The reasons for waiting, without duplicates, most important first.
     pub waits: Vec<Wait>,
-    /// The leader must make a round of evictions.
+    /// Whether the leader must run a drain round.
     pub round: bool,
-    /// The leader must make a survey.
+    /// Whether the leader must survey the cluster.
     pub survey: bool,
 }
 
 impl Machine {
-    /// Whether it has a turn that ends by itself.
+    /// Checks whether the machine has a maintenance turn that ends without user action.
     pub fn is_in_turn(&self) -> bool {
         self.turn.is_some_and(|(_, step)| step != Step::Held)
     }
 
-    /// Whether it counts against the budget of its pool.
+    /// Checks whether the machine counts against its pool's budget of unavailable machines.
     pub fn counts_as_down(&self) -> bool {
         self.is_in_turn() || ((self.down || self.turn.is_some()) && !self.skipped)
     }

@@ -1,21 +1,21 @@
-//! The stream of a node's agent.
+//! Identifies the stream by which a node's agent is connected.
 
 use serde::{Deserialize, Serialize};
 
-/// Which stream of which server an agent is attached by.
+/// The server and stream by which an agent is connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Attachment {
-    /// The server.
+    /// The ID of the server.
     pub server: u64,
     /// The server's start counter. No stream survives a restart.
     pub start: u64,
-    /// Tells the streams of that start apart.
+    /// The stream's sequence number within that run of the server.
     pub stream: u64,
 }
 
 impl Attachment {
-    /// It is of the same start of the same server as the other, and began before it.
+    /// Checks whether this stream started before `other`, within the same run of the same server.
     pub fn is_older_than(&self, other: &Self) -> bool {
         (self.server, self.start) == (other.server, other.start) && self.stream < other.stream
     }

@@ -1,4 +1,4 @@
-//! Who did what, and who was given which secret.
+//! The audit log, which records privileged actions and the release of secrets.
 
 use std::collections::VecDeque;
 
@@ -7,34 +7,34 @@ use sha2::{Digest as _, Sha256};
 
 use crate::Digest;
 
-/// One record of the audit log. Its JSON is the exported line, and the next record holds the
-/// SHA-256 of that line. So `sha256sum` alone can show that no record was changed, removed or
-/// moved.
+/// One record of the audit log. Its JSON form is the exported line, and the next record holds that
+/// line's SHA-256, so `sha256sum` is enough to verify that no record was changed, removed or
+/// reordered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditRecord {
-    /// Counts from 1, without a gap.
+    /// The sequence number, counted from 1 without gaps.
     pub sequence: u64,
-    /// The fleet's time, milliseconds since 1970.
+    /// The state's time of the action, in Unix milliseconds.
     pub at_ms: u64,
-    /// SPIFFE id of the operator or server that did it, or what else is known of it.
+    /// The SPIFFE ID of the user or server that acted, or a description of a caller that has none.
     pub by: String,
     /// The command, e.g. `ApproveNode`.
     pub action: String,
-    /// What it was done to, in words. Never holds a secret.
+    /// A description of the action's target. It never contains a secret.
     pub what: String,
-    /// SHA-256 of the line before; zeros before the first.
+    /// The SHA-256 of the previous line, or all zeros for the first record.
     pub previous: Digest,
 }
 
 impl AuditRecord {
-    /// The record as one line of JSON, without its end.
+    /// Returns the record as one line of JSON, without a trailing newline.
     pub fn line(&self) -> String {
         // Numbers and strings can always be serialised.
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// SHA-256 of that line.
+    /// Returns the SHA-256 of the record's JSON line.
     pub fn digest(&self) -> Digest {
         Digest(Sha256::digest(self.line()).into())
     }
@@ -44,9 +44,9 @@ impl AuditRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditLog {
-    /// Sequence of the last record; 0: there is none.
+    /// The sequence number of the last record, or 0 if there is none.
     pub last: u64,
-    /// SHA-256 of its line.
+    /// The SHA-256 of the last record's line.
     pub head: Digest,
     /// The latest records, oldest first.
     pub latest: VecDeque<AuditRecord>,

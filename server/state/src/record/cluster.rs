@@ -8,206 +8,212 @@ use serde::{Deserialize, Serialize};
 use super::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
 use crate::{ClusterId, NodeId, NodeName, TokenId};
 
-/// Where a cluster's PKI comes from.
+/// Whether a cluster and its PKI were created by Muster or imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum Origin {
-    /// Muster made it.
+    /// Muster created the cluster.
     Created,
-    /// It was imported; the cluster existed before.
+    /// The cluster already existed and was imported.
     Imported,
 }
 
-/// A replicated lock on such a step. It never expires: a silent holder keeps it.
+/// A replicated lock on a step that only one node may run at a time. It never expires, even if its
+/// holder is unreachable.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Permit {
     /// The node that holds the permit; `None` while it is free.
     pub holder: Option<NodeId>,
-    /// Attempt of the holder for which it was granted.
+    /// The holder's join attempt for which the permit was granted.
     pub attempt: u32,
-    /// When it was granted.
+    /// When the permit was granted, in Unix milliseconds.
     pub since_ms: u64,
-    /// How often it was granted.
+    /// The number of times that the permit has been granted.
     pub grants: u64,
-    /// The holder failed and the machine is clean; evidence from etcd is still wanted before it
-    /// moves on.
+    /// Whether the holder's join has ended, and a new etcd member list is needed before the permit
+    /// can be released.
     pub evidence_wanted: bool,
-    /// The sequence of the last event when evidence was asked for. A member list counts only if it
-    /// was requested after that event.
+    /// The sequence number of the last event when `evidence_wanted` was set. Only a member list
+    /// that was requested after that event counts.
     pub evidence_after: u64,
-    /// The holder's machine was reset or its node was removed, so an unstarted member that it left
-    /// in etcd may be removed.
+    /// Whether the holder's machine was reset or its node was removed, so that an unstarted member
+    /// that it left in etcd may be removed.
     pub abandoned: bool,
-    /// Where the holder's etcd would listen, as it was when the permit was granted: its node may be
-    /// gone.
+    /// The addresses on which the holder's etcd would listen, recorded at grant time because the
+    /// node may be removed.
     pub addresses: Vec<String>,
 }
 
-/// A CA certificate and what it is called, for pins and expiry.
+/// A named CA certificate of a cluster, with its pins and expiry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CaCertificate {
     /// kubeadm's file name, e.g. `ca.crt`.
     pub name: String,
-    /// PEM as it will lie on the machines.
+    /// The PEM content, as written to the machines.
     pub pem: String,
-    /// `sha256:…` of each certificate in it.
+    /// The `sha256:…` pin of each certificate in the file.
     pub pins: Vec<String>,
-    /// End of the first certificate's validity, milliseconds since the Unix epoch.
+    /// The expiry of the first certificate, in Unix milliseconds.
     pub not_after_ms: u64,
 }
 
-/// A Kubernetes cluster to be formed or extended.
+/// A Kubernetes cluster that Muster creates or adds nodes to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Cluster {
-    /// Its id; the cluster uid of associated data.
+    /// The cluster ID, which is also part of the associated data of its sealed secrets.
     pub id: ClusterId,
-    /// What the operator wrote.
+    /// The cluster spec, as written by the user.
     pub spec: ClusterSpec,
-    /// Grows with every change of the spec.
+    /// The spec's revision, which increases with every change.
     pub revision: u64,
     /// Whether the cluster was created or imported.
     pub origin: Origin,
-    /// When the record was made.
+    /// When the record was created, in Unix milliseconds.
     pub created_ms: u64,
-    /// Public certificates: `ca.crt`, `front-proxy-ca.crt`, `etcd/ca.crt`.
+    /// The CA certificates: `ca.crt`, `front-proxy-ca.crt` and `etcd/ca.crt`.
     pub certificates: Vec<CaCertificate>,
-    /// Public half of the service-account key, PEM.
+    /// The service account public key, as PEM.
     pub service_account_public: String,
-    /// Private keys by kubeadm's file name, sealed; without `ca.key` the CA is external.
+    /// The sealed private keys, by kubeadm file name. If `ca.key` is absent, the CA is external.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// The certificate key (32 bytes) of the present join window, sealed.
+    /// The sealed 32-byte certificate key of the current join window.
     pub certificate_key: SealedSecret,
-    /// When `kubeadm-certs` was last uploaded under that key; 0: never, or it is to be gone.
+    /// When `kubeadm-certs` was last uploaded with the current certificate key, in Unix
+    /// milliseconds. 0 if it was not, or if it is to be deleted.
     pub certificates_uploaded_ms: u64,
-    /// The join window has ended, and `kubeadm-certs` may still be in the cluster: the leader
-    /// deletes it.
+    /// Whether the join window has ended and the leader must still delete `kubeadm-certs`.
     pub certificates_ending: bool,
-    /// The token made with the cluster, which `kubeadm init` creates.
+    /// The bootstrap token that was generated with the cluster, whose Secret `kubeadm init`
+    /// creates.
     pub first_token: Option<TokenId>,
-    /// Serial steps.
+    /// The permits for steps that only one node may run at a time.
     pub permits: BTreeMap<PermitKind, Permit>,
-    /// `kubeadm init` has succeeded, or the cluster existed before.
+    /// Whether `kubeadm init` has succeeded, or the cluster already existed.
     pub initialised: bool,
-    /// How the link to its API was last.
+    /// The last known status of the link to the cluster's API.
     pub link: Option<LinkStatus>,
-    /// What the leader last observed of its components.
+    /// The health of the cluster's components, as last observed by the leader.
     pub health: ClusterHealth,
-    /// The leader has installed its own RBAC and that of joining nodes.
+    /// Whether the leader has installed the RBAC objects for itself and for joining nodes.
     pub rbac_installed: bool,
-    /// The members of its etcd, once they have been observed.
+    /// The cluster's etcd members, once they have been observed.
     pub etcd: Option<EtcdView>,
-    /// The rate limit of events about its certificate requests.
+    /// The rate limiter for events about the cluster's CSRs.
     pub requests_told: Option<RequestsTold>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
-    /// Why no control plane can be added, in a sentence. Empty if one can.
+    /// The reason why no control plane can be added. Empty if control planes can be added.
     pub workers_only: String,
-    /// Objects that Muster applies to it. Read them with [`Cluster::manifests`].
+    /// The objects that Muster applies to the cluster. Read them with [`Cluster::manifests`].
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub manifests: Option<Manifests>,
-    /// Muster has made the bindings for operators' certificates. If somebody deletes them, Muster
-    /// makes them again only when an administrator asks.
+    /// Whether Muster has created the role bindings for users' certificates. If they are deleted,
+    /// Muster recreates them only at an administrator's request.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub operators_bound: bool,
-    /// The names that no machine gets by claiming them.
+    /// Previously used node names, which no machine can get by claiming them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub past_names: PastNames,
-    /// When it was checked that what was set is still so.
+    /// The timestamps of the cluster's drift checks.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub upkeep: super::ClusterUpkeep,
-    /// Its upgrade, and what drains and reboots need to know of it.
+    /// The state of the cluster's upgrade, drains and reboots.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub maintenance: super::maintenance::ClusterMaintenance,
-    /// The snapshots of its etcd.
+    /// The cluster's etcd snapshots.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub snapshots: Snapshots,
-    /// The control planes whose renewal of certificates was asked for or begun, and has not
-    /// succeeded yet.
+    /// The certificate renewals that were requested or started and have not succeeded yet, by
+    /// control plane.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub renewals: BTreeMap<NodeId, Renewal>,
 }
 
-/// A counter for the rate-limited events about certificate requests.
+/// A counter that rate-limits events about CSRs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestsTold {
-    /// When the current interval began, in milliseconds since 1970.
+    /// When the current interval began, in Unix milliseconds.
     pub since_ms: u64,
-    /// The number of those events in it.
+    /// The number of events in the current interval.
     pub count: u32,
 }
 
-/// A renewal that a control plane still needs, whatever the ends of its certificates are: one that
-/// stopped half-way may have left new files, and programs that still use the old ones.
+/// A certificate renewal that a control plane still needs, regardless of expiry dates. An
+/// interrupted renewal may have written new files while components still use the old ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Renewal {
-    /// A user has requested it, so it runs during a pause too.
+    /// Whether a user requested the renewal, in which case it also runs during a pause.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub requested: bool,
-    /// Until then it may run beside control planes that are down, in milliseconds since 1970.
+    /// The time until which the renewal may run while other control planes are down, in Unix
+    /// milliseconds.
     pub forced_until_ms: u64,
-    /// Failures in a row.
+    /// The number of consecutive failures.
     pub failures: u32,
-    /// It is not tried again before this time, in milliseconds since 1970. `u64::MAX`: not until a
+    /// The earliest time of the next attempt, in Unix milliseconds. `u64::MAX` means not until a
     /// user requests it.
     pub retry_at_ms: u64,
-    /// Why it has failed last; empty if it has not.
+    /// The error of the last attempt. Empty if no attempt has failed.
     pub problem: String,
 }
 
-/// The names of a cluster's removed nodes, and those for which join lines were made.
+/// The names of a cluster's removed nodes, and the names that join commands were issued for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PastNames {
-    /// At most [`PAST_NAMES_MAX`](crate::limits::PAST_NAMES_MAX). None is ever taken out.
+    /// The names, at most [`PAST_NAMES_MAX`](crate::limits::PAST_NAMES_MAX). Names are never
+    /// removed.
     pub names: BTreeSet<NodeName>,
-    /// Some are missing: there were too many, or the state comes from a backup.
+    /// Whether some names are missing, because there were too many or the state was restored from a
+    /// backup.
     pub incomplete: bool,
 }
 
 impl Cluster {
-    /// `kubeadm-certs` is there under the present certificate key, and stays for long enough to
-    /// join with it.
+    /// Checks whether `kubeadm-certs` was uploaded with the current certificate key and remains
+    /// valid long enough for a join.
     #[must_use]
     pub fn has_certificates(&self, now_ms: u64) -> bool {
         now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
     }
 
-    /// Whether Muster has removed the cluster's automatic approval of renewals. Its kubelets'
-    /// certificates then expire without Muster.
+    /// Checks whether Muster has removed the cluster's automatic approval of kubelet certificate
+    /// renewals. Without Muster, those certificates then expire.
     pub fn needs_muster_for_renewals(&self) -> bool {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_musters()
     }
 
-    /// Whether Muster can certify operators for its API: it is up, and its CA's key is here.
+    /// Checks whether Muster can issue user certificates for the cluster's API: the cluster is
+    /// initialised and Muster has its CA key.
     pub fn issues_certificates(&self) -> bool {
         self.initialised && self.keys.contains_key("ca.key")
     }
 
-    /// The permit of that kind.
+    /// Returns the stored permit of the given kind, or a free one if it was never granted.
     pub fn permit(&self, kind: PermitKind) -> Permit {
         self.permits.get(&kind).cloned().unwrap_or_default()
     }
 }
 
-/// Credentials from a kubeconfig. They take the place of the CA key, with which the leader issues
-/// its own certificate in other clusters.
+/// API credentials from a kubeconfig. The leader uses them instead of a certificate that it would
+/// issue to itself with the cluster's CA key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Credentials {
     /// The sealed kubeconfig, reduced to one server with its CA and one user with inline
     /// credentials. Its revision grows with each replacement.
     pub secret: SealedSecret,
-    /// host:port of its server.
+    /// The `host:port` of the kubeconfig's server.
     pub server: String,
-    /// Common name of its client certificate; empty for a token, which tells nothing of whose it
-    /// is.
+    /// The common name of the client certificate. Empty for a bearer token, which does not identify
+    /// its user.
     pub user: String,
-    /// End of its client certificate's validity, milliseconds since the Unix epoch; `None` for a
-    /// token, whose end is not known.
+    /// The expiry of the client certificate, in Unix milliseconds. `None` for a bearer token, whose
+    /// expiry is unknown.
     pub not_after_ms: Option<u64>,
 }

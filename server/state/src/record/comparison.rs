@@ -1,5 +1,4 @@
-//! The voters' state hashes at one point of the log, so that a replica that has diverged is
-//! noticed.
+//! The voters' state hashes at one log position, used to detect a replica that has diverged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,21 +6,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::Digest;
 
-/// What is known of one window of the log.
+/// The state hashes that the voters reported for one window of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
-    /// By server: the hash of its state's changes in the window. It is the same for programs of two
-    /// revisions.
+    /// The hash of each server's state changes in the window, by server ID. It does not depend on
+    /// the server's binary version.
     pub seen: BTreeMap<u64, Digest>,
-    /// The hash of the majority of voters, once that is known. It never changes after that.
+    /// The hash that a quorum of voters reported, once there is one. It never changes afterwards.
     pub agreed: Option<Digest>,
-    /// All voters have reported, and no hash has a majority.
+    /// Whether all voters have reported and no hash has a quorum.
     pub disputed: bool,
 }
 
 impl Comparison {
-    /// A state with this digest is known to be wrong.
+    /// Checks whether a quorum has agreed on a hash other than `digest`.
     pub fn condemns(&self, digest: &Digest) -> bool {
         self.agreed.as_ref().is_some_and(|agreed| agreed != digest)
     }

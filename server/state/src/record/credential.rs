@@ -5,51 +5,52 @@ use serde::{Deserialize, Serialize};
 use super::{JudgedRequest, Role, SealedSecret};
 use crate::{ClusterId, Digest, NodeId, NodeName, TokenId, facts::Selector};
 
-/// Admits machines, or gets them into the queue. Only its hash is known here.
+/// A token that admits machines, or adds them to the approval queue. Only the hash of its public
+/// key is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EnrolmentToken {
-    /// Public part.
+    /// The token's public ID.
     pub id: TokenId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the token's public key.
     pub key_sha256: Digest,
-    /// The cluster it is for.
+    /// The cluster that the token enrols machines into.
     pub cluster: ClusterId,
-    /// The pool it is for.
+    /// The pool that the token enrols machines into.
     pub pool: String,
-    /// The one node it admits.
+    /// The node name that the token is bound to, if any.
     pub node_name: Option<NodeName>,
-    /// Machines it is for.
+    /// The selector that a machine must match to use the token.
     pub selector: Selector,
-    /// When it was made.
+    /// When the token was created, in Unix milliseconds.
     pub created_ms: u64,
-    /// When it runs out.
+    /// When the token expires, in Unix milliseconds.
     pub expires_ms: u64,
-    /// How often it may be used.
+    /// The maximum number of uses.
     pub uses: u32,
-    /// By whom it was used, in order.
+    /// The nodes that have used the token, in order.
     pub used_by: Vec<NodeId>,
-    /// When it was revoked.
+    /// When the token was revoked, in Unix milliseconds.
     pub revoked_ms: Option<u64>,
-    /// How often somebody else came with it after it was used up or ended.
+    /// The number of times that the token was presented after it was spent, expired or revoked.
     pub misuses: u32,
 }
 
-/// Whether an enrolment token can still be used.
+/// The status of an enrolment token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenStanding {
-    /// It lets machines in: uses are left, and its time is not over.
+    /// The token has uses left and has not expired.
     Live,
-    /// All uses are used.
+    /// The token has no uses left.
     Spent,
-    /// Its time is over.
+    /// The token has expired.
     Expired,
-    /// An operator took it back.
+    /// The token was revoked.
     Revoked,
 }
 
 impl EnrolmentToken {
-    /// Its standing at a time.
+    /// Returns the token's status at `now_ms`.
     pub fn standing(&self, now_ms: u64) -> TokenStanding {
         if self.revoked_ms.is_some() {
             TokenStanding::Revoked
@@ -63,22 +64,23 @@ impl EnrolmentToken {
     }
 }
 
-/// What a bootstrap token is for.
+/// The purpose of a bootstrap token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// One node's join: usage authentication only.
+    /// The join of one managed node. The token has only the authentication usage.
     Node(NodeId),
-    /// A printed `kubeadm join` line: usages signing and authentication.
+    /// A `kubeadm join` command issued to a user. The token has the signing and authentication
+    /// usages.
     JoinCommand(Role),
-    /// The same for a machine that joins as this node and no other.
+    /// A `kubeadm join` command that is valid only for the given node name.
     NamedJoinCommand(Role, NodeName),
-    /// A printed line whose machine finds the cluster in a file that it fetches, as this node if
-    /// one is named: usage authentication only.
+    /// A `kubeadm join` command that uses a downloaded discovery file, optionally bound to a node
+    /// name. The token has only the authentication usage.
     FileJoinCommand(Role, Option<NodeName>),
 }
 
 impl Purpose {
-    /// The node it was made for.
+    /// Returns the managed node that the token was created for, if any.
     #[must_use]
     pub fn node(&self) -> Option<&NodeId> {
         match self {
@@ -87,7 +89,7 @@ impl Purpose {
         }
     }
 
-    /// What a machine joins as with a join line of that token.
+    /// Returns the role that a machine joins with, if the token is for a join command.
     #[must_use]
     pub fn line_role(&self) -> Option<Role> {
         match self {
@@ -96,7 +98,7 @@ impl Purpose {
         }
     }
 
-    /// The node that a join line of that token is for.
+    /// Returns the node name that the token's join command is bound to, if any.
     #[must_use]
     pub fn line_name(&self) -> Option<&NodeName> {
         match self {
@@ -106,37 +108,37 @@ impl Purpose {
     }
 }
 
-/// Where a bootstrap token is in its life.
+/// The lifecycle state of a bootstrap token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BootstrapTokenState {
-    /// Made, not yet known to the cluster.
+    /// The token was generated, but its Secret has not been created yet.
     Minted,
-    /// A Secret of the cluster.
+    /// The token's Secret exists in the cluster.
     Present,
-    /// No longer needed; to be deleted from the cluster.
+    /// The token is no longer needed, and its Secret must be deleted.
     Ending,
-    /// Gone from the cluster.
+    /// The token's Secret no longer exists.
     Deleted,
 }
 
-/// How a cluster differs from the record of a token.
+/// A difference between a bootstrap token's Secret and Muster's record of the token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TokenDifference {
-    /// Its Secret is gone, although it has not run out and nobody has ended it here.
+    /// The Secret is missing, although the token has neither expired nor been revoked.
     Missing,
-    /// A Secret of its name exists, but Muster did not create it.
+    /// A Secret with the token's name exists, but Muster did not create it.
     Foreign,
-    /// Its Secret exists, but `cluster-info` has no valid signature for it, so discovery with it
-    /// would hang.
+    /// The Secret exists, but `cluster-info` has no valid signature for the token, so discovery
+    /// with it would hang.
     Unsigned,
-    /// Its Secret is there, and `cluster-info` can't be read to see whether it is signed.
+    /// The Secret exists, but `cluster-info` cannot be read to check the signature.
     Unreadable,
-    /// Its Secret was still there after it had ended, and has been deleted now.
+    /// The Secret still existed after the token had ended, and has now been deleted.
     LeftOver,
 }
 
 impl TokenDifference {
-    /// In a sentence.
+    /// Returns a human-readable description of the difference.
     #[must_use]
     pub fn sentence(self) -> &'static str {
         match self {
@@ -149,43 +151,43 @@ impl TokenDifference {
     }
 }
 
-/// A Kubernetes bootstrap token that Muster made.
+/// A Kubernetes bootstrap token that Muster generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapToken {
-    /// Public part (6 characters).
+    /// The token's public ID (6 characters).
     pub id: TokenId,
-    /// The cluster it is for.
+    /// The cluster that the token belongs to.
     pub cluster: ClusterId,
     /// The node or join command that the token is for.
     pub purpose: Purpose,
-    /// The secret part, sealed.
+    /// The token's secret, sealed.
     pub secret: SealedSecret,
-    /// When it was made.
+    /// When the token was generated, in Unix milliseconds.
     pub created_ms: u64,
-    /// Its lifetime from the moment it is applied.
+    /// The token's lifetime in milliseconds, counted from when its Secret is created.
     pub ttl_ms: u64,
-    /// When it runs out.
+    /// When the token expires, in Unix milliseconds.
     pub expires_ms: u64,
-    /// Where it is in its life.
+    /// The token's lifecycle state.
     pub state: BootstrapTokenState,
-    /// How the cluster last differed from this record.
+    /// The last observed difference between the Secret and this record, if any.
     pub differs: Option<TokenDifference>,
-    /// When it was noted as gone from its cluster; 0: it was not.
+    /// When the Secret was recorded as deleted, in Unix milliseconds. 0 if it was not.
     pub deleted_ms: u64,
-    /// The later expiry that is being written to its Secret. It becomes `expires_ms` once that is
-    /// done. 0: none.
+    /// The extended expiry that is being written to the Secret, or 0 if there is none. It becomes
+    /// `expires_ms` once the write succeeds.
     pub renewal_ms: u64,
-    /// For a join line with a name: the certificate requests made with it, oldest first.
+    /// For a join command that is bound to a node name: the CSRs made with the token, oldest first.
     pub requests: Vec<JudgedRequest>,
-    /// For a node's token: how many kubelet certificates were issued in its attempt. If set, every
-    /// CSR made with the token is denied. `None`: the kubelet submits a CSR.
+    /// For a node's token: the number of kubelet certificates that Muster issued in the attempt. If
+    /// set, every CSR made with the token is denied. `None` if the kubelet submits a CSR instead.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub kubelet_certificates: Option<u32>,
 }
 
 impl BootstrapTokenState {
-    /// It is a Secret of the cluster, or about to be.
+    /// Checks whether the token's Secret should exist in the cluster.
     #[must_use]
     pub fn is_wanted(self) -> bool {
         match self {
@@ -196,7 +198,7 @@ impl BootstrapTokenState {
 }
 
 impl BootstrapToken {
-    /// Present in the cluster and not run out.
+    /// Checks whether the token's Secret exists in the cluster and has not expired.
     pub fn is_live(&self, now_ms: u64) -> bool {
         self.state == BootstrapTokenState::Present && now_ms < self.expires_ms
     }

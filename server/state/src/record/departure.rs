@@ -2,28 +2,29 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a server saw of the end of an agent's stream.
+/// How an agent's stream ended, as observed by its server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StreamEnd {
-    /// Nothing that tells of the machine: the server ended the stream, stopped, or was lost.
+    /// The end reveals nothing about the machine: the server closed the stream, stopped or was
+    /// lost.
     #[default]
     Unseen,
-    /// Nothing came any more. A machine without power and a cut network both look like this.
+    /// The agent stopped responding, as after a power loss or a network failure.
     Silent,
-    /// The connection was closed without a word: the agent was killed, or crashed.
+    /// The connection was closed without notice: the agent was killed or crashed.
     Closed,
-    /// The agent said that it was told to stop.
+    /// The agent reported that it was asked to stop.
     Stopped,
-    /// The agent said that it was started only to join its machine, and has done that.
+    /// The agent reported that it ran only to join its machine, and has finished.
     Finished,
 }
 
-/// The end of a node's last stream.
+/// How and when a node's last stream ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Departure {
     /// How the stream ended, as far as its server could tell.
     pub how: StreamEnd,
-    /// When it was recorded, milliseconds since the Unix epoch.
+    /// When the end was recorded, in Unix milliseconds.
     pub at_ms: u64,
 }

@@ -1,4 +1,4 @@
-//! The members of a cluster's etcd as the leader saw them, and what is decided about them.
+//! The members of a cluster's etcd as observed by the leader, and their scheduled removals.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +6,7 @@ use super::EtcdMember;
 use crate::limits;
 
 impl EtcdMember {
-    /// Cuts it to what the state keeps.
+    /// Truncates the member's fields to the storage limits.
     pub(crate) fn bound(&mut self) {
         self.peer_urls.truncate(limits::ETCD_URLS_MAX);
         for text in self.peer_urls.iter_mut().chain([&mut self.id, &mut self.name]) {
@@ -15,40 +15,41 @@ impl EtcdMember {
     }
 }
 
-/// A member, and how it is.
+/// An etcd member and its observed health.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WatchedMember {
     /// The member as etcd lists it.
     pub member: EtcdMember,
-    /// It answers under its own id and knows a leader.
+    /// Whether the member responds with its own ID and has a leader.
     pub healthy: bool,
-    /// The version that it reports; empty if it does not answer.
+    /// The version that the member reports. Empty if it is unreachable.
     pub version: String,
 }
 
 impl WatchedMember {
-    /// It takes part in elections.
+    /// Checks whether the member is a voter rather than a learner.
     pub fn is_voter(&self) -> bool {
         !self.member.learner
     }
 
-    /// It has run: a member tells the others its name when it starts, and has none before.
+    /// Checks whether the member has ever started. A member has no name until it first starts.
     pub fn is_started(&self) -> bool {
         !self.member.name.is_empty()
     }
 
-    /// What an unfinished join leaves behind. It has no data and no vote.
+    /// Checks whether the member is a learner that never started, as left behind by an unfinished
+    /// join. Such a member has no data and no vote.
     pub fn is_unstarted_learner(&self) -> bool {
         self.member.learner && !self.is_started()
     }
 
-    /// It counts where a quorum is needed.
+    /// Checks whether the member counts towards quorum: it is a started, healthy voter.
     pub(crate) fn holds_quorum(&self) -> bool {
         self.is_voter() && self.is_started() && self.healthy
     }
 
-    /// `unstarted learner 2f3e (https://…)`, for sentences.
+    /// Describes the member for messages, such as `unstarted learner 2f3e (https://…)`.
     pub fn describe(&self) -> String {
         let started = if self.is_started() { "" } else { "unstarted " };
         let role = if self.is_voter() { "voter" } else { "learner" };
@@ -56,54 +57,54 @@ impl WatchedMember {
     }
 }
 
-/// Why etcd's members are not known now.
+/// The error that currently prevents listing the etcd members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdProblem {
-    /// In a sentence.
+    /// The error message.
     pub message: String,
-    /// Since when.
+    /// When the error first occurred, in Unix milliseconds.
     pub since_ms: u64,
 }
 
-/// A member that is to be taken out: decided, and not yet seen to be done.
+/// A removal of an etcd member that is scheduled but not yet confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdRemoval {
-    /// Id of the member, hex.
+    /// The etcd member ID, in hex.
     pub member: String,
-    /// An operator said so; otherwise it is what a failed join left.
+    /// Whether a user requested the removal. Otherwise the member was left behind by a failed join.
     pub by_operator: bool,
-    /// When it was decided.
+    /// When the removal was scheduled, in Unix milliseconds.
     pub since_ms: u64,
 }
 
-/// What is known of a cluster's etcd.
+/// The last known state of a cluster's etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdView {
-    /// All members by id, as they were last seen; none: they never were.
+    /// The members as last observed, sorted by ID. Empty if they were never observed.
     pub members: Vec<WatchedMember>,
-    /// Since when they are like that.
+    /// When the member list last changed, in Unix milliseconds.
     pub since_ms: u64,
-    /// They can't be seen now.
+    /// The error, if the members cannot currently be listed.
     pub problem: Option<EtcdProblem>,
-    /// Members that are to be taken out.
+    /// The scheduled member removals.
     pub removals: Vec<EtcdRemoval>,
 }
 
 impl EtcdView {
-    /// The member with that id.
+    /// Returns the member with the given ID.
     pub fn member(&self, id: &str) -> Option<&WatchedMember> {
         self.members.iter().find(|watched| watched.member.id == id)
     }
 
-    /// That member is to be taken out.
+    /// Returns the scheduled removal of the member with the given ID, if any.
     pub fn removal(&self, id: &str) -> Option<&EtcdRemoval> {
         self.removals.iter().find(|removal| removal.member == id)
     }
 
-    /// Whether the member list is known and up to date.
+    /// Checks whether the member list is known and up to date.
     pub fn is_current(&self) -> bool {
         self.problem.is_none() && !self.members.is_empty()
     }

@@ -1,4 +1,5 @@
-//! Snapshots of a cluster's etcd. Their bytes lie on the servers' disks, never in the state.
+//! Metadata of a cluster's etcd snapshots. The snapshot files are on the servers' disks, never in
+//! the state.
 
 use std::collections::BTreeSet;
 
@@ -7,19 +8,19 @@ use serde::{Deserialize, Serialize};
 use super::SealedSecret;
 use crate::{Digest, NodeName};
 
-/// The snapshots of one cluster. Times are milliseconds since 1970.
+/// The etcd snapshots of one cluster. Times are in Unix milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Snapshots {
-    /// Oldest first.
+    /// The retained snapshots, oldest first.
     pub kept: Vec<Snapshot>,
-    /// The key of the one that a control plane was asked for, until it has come or failed.
+    /// The key of the snapshot that was requested and has neither arrived nor failed yet.
     pub pending: Option<SnapshotKey>,
-    /// When a control plane was last asked for one; 0: never.
+    /// When a snapshot was last requested, or 0 if never.
     pub asked_ms: u64,
-    /// How many in a row have not come.
+    /// The number of consecutive failed snapshots.
     pub failures: u32,
-    /// Why the last one has not come; empty if it has.
+    /// The error of the last snapshot. Empty if it succeeded.
     pub problem: String,
 }
 
@@ -29,49 +30,50 @@ pub struct Snapshots {
 pub struct SnapshotKey {
     /// The X25519 public key, as 64 hexadecimal digits. It also names the snapshot's file.
     pub id: String,
-    /// The private key.
+    /// The private key, sealed.
     pub secret: SealedSecret,
 }
 
-/// A snapshot that has come.
+/// An etcd snapshot that a server has received.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Snapshot {
-    /// Counts the snapshots of its cluster, from 1.
+    /// The snapshot's sequence number within its cluster, counted from 1.
     pub number: u64,
-    /// The key that decrypts its file, sealed with a data key of the fleet.
+    /// The key that decrypts the snapshot file, sealed with a data key of the fleet.
     pub key: SnapshotKey,
-    /// When it was asked for, in milliseconds since 1970. It has all that was written before.
+    /// When the snapshot was requested, in Unix milliseconds. It contains everything that was
+    /// written before that.
     pub taken_ms: u64,
-    /// The control plane that took it.
+    /// The control plane that took the snapshot.
     pub node: NodeName,
-    /// Its size, checksum and revision.
+    /// The snapshot's size, checksum and etcd revision.
     pub content: SnapshotContent,
-    /// The servers that have said that they have a copy. Some may be removed by now: read them
+    /// The servers that have reported having a copy. Some may have been removed since, so read this
     /// with [`State::holders`](crate::State::holders).
     pub servers: BTreeSet<u64>,
 }
 
-/// What a control plane has sent, and signed.
+/// The snapshot metadata that a control plane has sent and signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotContent {
-    /// The size of the encrypted file.
+    /// The size of the encrypted file, in bytes.
     pub bytes: u64,
     /// The SHA-256 of the encrypted file.
     pub sha256: Digest,
-    /// The revision of etcd in it.
+    /// The etcd revision of the snapshot.
     pub revision: u64,
-    /// A rehearsed machine made it up.
+    /// Whether the snapshot is a fake one from a simulated machine.
     pub rehearsed: bool,
-    /// The cluster's stored PKI files, such as `ca.crt`, whose keys differ from those that the
-    /// control plane had. An export has the stored ones.
+    /// The cluster's stored PKI files, such as `ca.crt`, whose keys differ from those on the
+    /// control plane. An export contains the stored files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
 }
 
 impl Snapshots {
-    /// The keys of all snapshots, the pending one included.
+    /// Returns the keys of all snapshots, including the pending one.
     pub fn keys(&self) -> impl Iterator<Item = &SnapshotKey> {
         self.kept.iter().map(|snapshot| &snapshot.key).chain(&self.pending)
     }

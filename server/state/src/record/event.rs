@@ -1,27 +1,27 @@
-//! What happened, in words with a fixed reason each.
+//! The events that the state records for users.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, NodeId, Reason};
 
-/// Something that happened. Never holds a secret.
+/// A notable occurrence in the fleet. An event never contains a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Event {
-    /// Grows by one with each event of the fleet.
+    /// The sequence number, which increases by 1 with each event in the fleet.
     pub sequence: u64,
-    /// Stamp of the command that caused it.
+    /// The timestamp of the command that caused the event, in Unix milliseconds.
     pub at_ms: u64,
-    /// An operator should look.
+    /// Whether the event is a warning that needs a user's attention.
     pub warning: bool,
-    /// The reason of the event.
+    /// The machine-readable reason code.
     pub reason: Reason,
-    /// A sentence.
+    /// The human-readable message.
     pub message: String,
-    /// The cluster it concerns.
+    /// The cluster that the event concerns, if any.
     pub cluster: Option<ClusterId>,
-    /// The node it concerns.
+    /// The node that the event concerns, if any.
     pub node: Option<NodeId>,
-    /// The server it concerns.
+    /// The server that the event concerns, if any.
     pub server: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! The installation itself: its roots of trust and the wrapped data keys.
+//! The fleet's own record: its CAs and its wrapped data keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,31 +7,31 @@ use serde::{Deserialize, Serialize};
 use super::Node;
 use crate::{Bytes, Digest, FleetId, Sealed, State};
 
-/// A sealed secret with the revision that its associated data names.
+/// A sealed secret and its revision, which is part of the associated data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SealedSecret {
-    /// Revision in the associated data; 1 when first made.
+    /// The secret's revision, starting at 1.
     pub revision: u64,
     /// The ciphertext.
     pub sealed: Sealed,
 }
 
-/// The installation.
+/// A Muster installation's identity, CAs and data keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fleet {
-    /// Its id, in every SPIFFE id and in all associated data.
+    /// The fleet ID, which is part of every SPIFFE ID and of all associated data.
     pub id: FleetId,
-    /// When it was founded, milliseconds since the Unix epoch.
+    /// When the fleet was created, in Unix milliseconds.
     pub founded_ms: u64,
-    /// DER of the root certificate; its SPKI hash is the pin that machines know.
+    /// The root CA certificate, as DER. Machines pin the hash of its SPKI.
     pub root: Bytes,
-    /// DER of the intermediates by role: `server`, `node`, `operator`.
+    /// The intermediate CA certificates as DER, by role: `server`, `node` and `operator`.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// Private keys of root and intermediates, sealed: `root`, `server`, `node`, `operator`.
+    /// The sealed CA private keys, by role: `root`, `server`, `node` and `operator`.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// Data keys by epoch, each wrapped for each voter (by Raft id) under that voter's seal key.
+    /// The data keys by epoch and voter ID, each wrapped with that voter's seal key.
     pub epochs: BTreeMap<u32, BTreeMap<u64, Bytes>>,
     /// The epoch under which new secrets are sealed.
     pub epoch: u32,
@@ -39,33 +39,34 @@ pub struct Fleet {
     pub former: Option<FormerAuthorities>,
 }
 
-/// The CAs before a rotation. Machines and operators may still know only these.
+/// The CAs from before a rotation. Machines and users may still trust only these.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FormerAuthorities {
-    /// When they were replaced, in Unix milliseconds.
+    /// When the CAs were replaced, in Unix milliseconds.
     pub since_ms: u64,
-    /// DER of the root.
+    /// The previous root CA certificate, as DER.
     pub root: Bytes,
-    /// DER of the intermediates by role.
+    /// The previous intermediate CA certificates by role, as DER.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// DER of the cross-certificates that this root issued for the new server CA and for the new
-    /// root's key. Servers present them.
+    /// The cross-certificates, as DER, that the previous root issued for the new server CA and the
+    /// new root's key. Servers present them to clients.
     pub crossing: Vec<Bytes>,
 }
 
-/// Proof that the servers' data was put back to an earlier time.
+/// Evidence that the servers' data was rolled back to an earlier state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rollback {
-    /// When it was proved last, milliseconds since 1970.
+    /// When the rollback was last proved, in Unix milliseconds.
     pub proved_ms: u64,
-    /// Keys of the machines that proved it: the fleet has certified them, and does not remember it.
+    /// The keys of the machines that proved the rollback. The fleet certified these keys but has no
+    /// record of doing so.
     pub keys: BTreeSet<Digest>,
 }
 
 impl State {
-    /// Machines whose certificate is from a CA that was replaced.
+    /// Returns the nodes whose certificates were issued by the previous CA, during a rotation.
     pub fn nodes_behind(&self) -> impl Iterator<Item = &Node> {
         let former = self.fleet.as_ref().and_then(|fleet| fleet.former.as_ref()?.intermediates.get("node"));
         let issuer = |node: &Node| node.identity.certificate.as_ref().and_then(|issued| issued.chain.get(1).cloned());

@@ -1,92 +1,94 @@
-//! One piece of work for one node: a step of its join, a task, or an operator's order.
-//! docs/decisions/0018-one-kind-of-work.md has the rules.
+//! Jobs: units of work for one node. A job is a join step, a task that the leader planned, an order
+//! (a user-requested job), or part of an upgrade or reboot. See
+//! docs/decisions/0018-one-kind-of-work.md.
 
 use serde::{Deserialize, Serialize};
 
 use super::{EtcdMember, JobKind, Node, Task};
 use crate::{Digest, JobId, NodeId, is_default, limits};
 
-/// Which of the three sorts of work a job is, with what that sort needs.
+/// The category of a job, with the input for that category.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobInput {
-    /// A step of the node's own join.
+    /// A step of the node's join.
     #[default]
     Step,
     /// Host work that the leader has planned.
     Task(Box<Task>),
-    /// An operator's order, with its argument; empty if its kind takes none.
+    /// A user-requested job, with its argument. The argument is empty if the job's kind takes none.
     Order(String),
-    /// A part of an upgrade or a reboot, with its argument until it has ended.
+    /// A part of an upgrade or a reboot, with its argument. The argument is cleared when the job
+    /// ends.
     Maintenance(String),
 }
 
-/// How far a job is.
+/// The lifecycle state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobState {
-    /// Not reported as begun. A task stays so until it ends: its start is not worth an entry of the
-    /// log.
+    /// The agent has not reported that the job has started. A task stays in this state until it
+    /// ends, to save a log entry.
     Waiting,
-    /// Reported as begun.
+    /// The agent has reported that the job has started.
     Running,
-    /// Reported as done.
+    /// The agent has reported that the job succeeded.
     Done,
-    /// Reported as failed.
+    /// The agent has reported that the job failed.
     Failed,
-    /// Taken back before it had ended. Only orders are.
+    /// The job was cancelled before it ended. Only user-requested jobs have this state.
     Cancelled,
 }
 
-/// What is known of how a job ended.
+/// The recorded result of a job.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
-    /// What the machine reported, marked as its words, or why the job was cancelled.
+    /// The machine's report, marked as a quotation, or the reason why the job was cancelled.
     pub message: String,
-    /// The members of etcd, if the job was to join them.
+    /// The etcd member list, if the job joined etcd.
     pub members: Vec<EtcdMember>,
 }
 
-/// One piece of work for one node. Times are milliseconds since 1970; 0: not yet.
+/// A unit of work for one node. Times are in Unix milliseconds, and 0 means not yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Job {
-    /// Names it among the jobs of its node.
+    /// The job's ID, which is unique among the jobs of its node.
     pub id: JobId,
-    /// The node whose agent does it.
+    /// The node whose agent runs the job.
     pub node: NodeId,
-    /// What is done. The kind also says which permit the job needs, if it is exclusive.
+    /// The kind of job, which also determines the permit that it needs, if any.
     pub kind: JobKind,
-    /// Step, task or order.
+    /// The job's category and input.
     #[serde(default, skip_serializing_if = "is_default")]
     pub input: JobInput,
     /// A job of the same node that must have succeeded before this one begins.
     #[serde(default, skip_serializing_if = "is_default")]
     pub after: Option<JobId>,
-    /// How far it is.
+    /// The job's lifecycle state.
     pub state: JobState,
-    /// The phase of its program, as last reported.
+    /// The last reported phase of the running command, such as a kubeadm phase.
     pub phase: String,
-    /// Time of its creation, in milliseconds since 1970.
+    /// When the job was created, in Unix milliseconds.
     pub created_ms: u64,
-    /// Time of the report that it has begun, in milliseconds since 1970.
+    /// When the job was reported as started, in Unix milliseconds.
     pub started_ms: u64,
-    /// Time of its end, in milliseconds since 1970.
+    /// When the job ended, in Unix milliseconds.
     pub finished_ms: u64,
-    /// Its duration in milliseconds, as the agent measured it.
+    /// The job's duration as measured by the agent, in milliseconds.
     pub elapsed_ms: u64,
-    /// What the machine reported of its end, or why it was cancelled.
+    /// The result that the machine reported, or the reason why the job was cancelled.
     #[serde(default, skip_serializing_if = "is_default")]
     pub evidence: Evidence,
-    /// Of a task: failures in a row of tasks that touch the same things, this one included. Of a
-    /// step: its failures since the join began.
+    /// For a task: the number of consecutive failures of equivalent tasks, including this one. For
+    /// a join step: its failures since the join began.
     #[serde(default, skip_serializing_if = "is_default")]
     pub failures: u32,
-    /// Key fingerprint to which its payload was released.
+    /// The fingerprint of the key to which the job's secrets were released, if any.
     pub released_to: Option<Digest>,
 }
 
 impl Job {
-    /// A job that has not begun.
+    /// Creates a job in the `Waiting` state.
     pub(crate) fn new(id: JobId, node: &NodeId, kind: JobKind, now_ms: u64) -> Self {
         Self {
             id,
@@ -106,7 +108,7 @@ impl Job {
         }
     }
 
-    /// The steps of a join, each after the one before.
+    /// Creates the steps of a join, each depending on the previous one.
     pub fn steps(node: &NodeId, kinds: &[JobKind], now_ms: u64) -> Vec<Self> {
         let mut before = None;
         let step = |kind: &JobKind| {
@@ -116,27 +118,27 @@ impl Job {
         kinds.iter().map(step).collect()
     }
 
-    /// It has not ended.
+    /// Checks whether the job is waiting or running.
     pub fn is_open(&self) -> bool {
         matches!(self.state, JobState::Waiting | JobState::Running)
     }
 
-    /// It is an operator's order.
+    /// Checks whether a user requested the job.
     pub fn is_order(&self) -> bool {
         matches!(self.input, JobInput::Order(_))
     }
 
-    /// It is a part of an upgrade or a reboot.
+    /// Checks whether the job is part of an upgrade or a reboot.
     pub fn is_maintenance(&self) -> bool {
         matches!(self.input, JobInput::Maintenance(_))
     }
 
-    /// Returns its task, if it is one.
+    /// Returns the job's task, if the job is a task.
     pub fn task(&self) -> Option<&Task> {
         if let JobInput::Task(task) = &self.input { Some(task) } else { None }
     }
 
-    /// When a task that has failed may be opened anew.
+    /// Returns the earliest time at which a failed task may be retried, in Unix milliseconds.
     pub fn retry_at_ms(&self) -> u64 {
         self.finished_ms.saturating_add(crate::failure::backoff_ms(self.failures))
     }
@@ -147,7 +149,7 @@ impl Job {
 }
 
 impl Node {
-    /// Its job with that id: a step of the current attempt, a task or an order.
+    /// Returns the node's job with the given ID, including the steps of the current attempt.
     pub fn job(&self, id: &JobId) -> Option<&Job> {
         self.steps.iter().chain(&self.jobs).find(|job| job.id == *id)
     }
@@ -156,21 +158,24 @@ impl Node {
         self.steps.iter_mut().chain(&mut self.jobs).find(|job| job.id == *id)
     }
 
-    /// Its tasks and orders that have not ended, oldest first.
+    /// Returns the node's unfinished jobs, oldest first. Join steps are not included.
     pub fn open_jobs(&self) -> impl Iterator<Item = &Job> {
         self.jobs.iter().filter(|job| job.is_open())
     }
 
-    /// The job waits for no other one. Orders take their turns one after the other.
+    /// Checks whether the job is not waiting for another job. User-requested jobs run one at a
+    /// time, in order.
     pub fn is_turn_of(&self, job: &Job) -> bool {
-        // One that is forgotten had succeeded: else this one was cancelled with it.
+        // A dependency that is no longer recorded had succeeded; otherwise this job would have been
+        // cancelled with it.
         let before = job.after.as_ref().and_then(|id| self.job(id));
         let mut earlier = self.jobs.iter().take_while(|other| other.id != job.id);
         before.is_none_or(|before| before.state == JobState::Done)
             && !(job.is_order() && earlier.any(|other| other.is_order() && other.is_open()))
     }
 
-    /// Takes open jobs back. Orders are cancelled; tasks are dropped, and planned anew if needed.
+    /// Withdraws the matching open jobs. User-requested jobs are cancelled; other jobs are dropped,
+    /// and planned again if needed.
     pub(crate) fn withdraw_jobs(&mut self, is_meant: impl Fn(&Job) -> bool, why: &str, now_ms: u64) {
         let is_meant = |job: &Job| job.is_open() && is_meant(job);
         self.jobs.retain(|job| job.is_order() || !is_meant(job));
@@ -178,7 +183,8 @@ impl Node {
         self.tidy_jobs(now_ms);
     }
 
-    /// After a job has ended: cancels what came after it in vain, and forgets the oldest ends.
+    /// Cancels jobs whose dependency did not succeed, and prunes the oldest finished jobs. Call
+    /// this after a job has ended.
     pub(crate) fn tidy_jobs(&mut self, now_ms: u64) {
         for at in 0..self.jobs.len() {
             let before = self.jobs[at].after.as_ref().and_then(|id| self.job(id));

@@ -1,31 +1,32 @@
-//! The key of a machine that outlives the power.
+//! Device keys: machine keys in a TPM or in firmware, which survive a power loss.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Checked, Identity, Node};
 use crate::{Digest, is_default};
 
-/// A lasting key whose fresh signature a voter has verified.
+/// A device key whose fresh signature a voter has verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProvedKey {
-    /// SHA-256 of its SPKI.
+    /// The SHA-256 of the key's SPKI.
     pub key: Digest,
-    /// The machine says that it is in the firmware's variables, and not in a TPM.
+    /// Whether the machine reports that the key is stored in firmware variables instead of a TPM.
     #[serde(default, skip_serializing_if = "is_default")]
     pub in_firmware: bool,
 }
 
-/// The lasting key that is bound to a worker, or that a waiting machine has proved.
+/// A device key that is bound to a worker, or that a pending machine has proved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LastingKey {
     /// The key, as it was proved when it was bound.
     pub proved: ProvedKey,
-    /// A second machine has proved it. It lets nobody in any more.
+    /// Whether a second machine has proved the key, in which case it no longer admits any machine.
     #[serde(default, skip_serializing_if = "is_default")]
     pub copied: bool,
-    /// When its machine came back by it, in milliseconds since 1970; `None` once it is Ready again.
+    /// When the machine re-enrolled with this key, in Unix milliseconds. `None` once the node is
+    /// Ready again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub returning_since_ms: Option<u64>,
 }
@@ -37,7 +38,7 @@ impl From<ProvedKey> for LastingKey {
 }
 
 impl Identity {
-    /// Whether that key, the current or the next one, has a certificate that has not run out.
+    /// Checks whether `key`, which is the current or the next key, has an unexpired certificate.
     pub(crate) fn has_certificate_for(&self, key: &Digest, now_ms: u64) -> bool {
         let next = self.next.as_ref().filter(|next| next.key == *key);
         let certificate = next.map_or(&self.certificate, |next| &next.certificate);
@@ -46,14 +47,14 @@ impl Identity {
 }
 
 impl Node {
-    /// Its machine has come back by its lasting key, and is not Ready again yet.
+    /// Checks whether the machine has re-enrolled with its device key and is not Ready again yet.
     pub fn is_returning(&self) -> bool {
         self.returning_since_ms().is_some()
     }
 
-    /// Called when it is Ready. After a return its Node may be a new one, so its labels are
-    /// checked; not earlier, because a Node may come only after its join. Its own settings are the
-    /// join's.
+    /// Completes a re-enrolment once the node is Ready, and schedules a check of its labels,
+    /// because its Node object may be new. The Node may not exist any earlier. The machine's own
+    /// settings need no check, because the join has just written them.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
         if self.identity.lasting_key.as_mut().and_then(|lasting| lasting.returning_since_ms.take()).is_some() {
             self.upkeep.settings = Checked { changed_ms: now_ms, checked_ms: now_ms + 1 };

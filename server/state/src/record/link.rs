@@ -1,82 +1,84 @@
-//! A cluster's own API as the leader's link to it sees it.
+//! The status of the leader's link to a cluster's API, and the decisions on the cluster's CSRs.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Digest, TokenId};
 
-/// How the link is: a closed list of words.
+/// The condition of the leader's link to a cluster's API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum LinkCondition {
-    /// The API server answers, and lets the leader do what it has to.
+    /// The API server responds and authorises the leader's requests.
     Connected,
-    /// No address answers, or not in time.
+    /// No address responds in time.
     Unreachable,
-    /// The server does not present a certificate of the cluster's CA.
+    /// The server's certificate is not from the cluster's CA.
     Untrusted,
-    /// The API server does not know who calls (401).
+    /// The API server rejects the leader's credentials (401).
     Unauthorized,
-    /// The API server does not let the leader do something (403).
+    /// The API server forbids one of the leader's requests (403).
     Forbidden,
-    /// The API server asks for patience (429).
+    /// The API server is rate-limiting the leader (429).
     Throttled,
-    /// It answers with errors of its own, or with what can't be read.
+    /// The API server returns server errors or unreadable responses.
     Failing,
     /// Muster has neither the cluster's CA key nor a kubeconfig.
     NoKey,
 }
 
-/// What was last known of the link.
+/// The last known status of the link to a cluster's API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LinkStatus {
-    /// In a word.
+    /// The condition of the link.
     pub condition: LinkCondition,
     /// The route of a connected link, or the error.
     pub message: String,
-    /// Since when the link has been in this condition.
+    /// When the link entered this condition, in Unix milliseconds.
     pub since_ms: u64,
-    /// Whether everybody may read `kube-public/cluster-info`; `None` while that is not known.
+    /// Whether `kube-public/cluster-info` is readable without authentication. `None` while that is
+    /// unknown.
     pub cluster_info_public: Option<bool>,
 }
 
-/// What became of a node's certificate request.
+/// The recorded decision on a CSR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JudgedRequest {
-    /// uid of the request's object.
+    /// The UID of the CSR object.
     pub uid: String,
-    /// Name of the object.
+    /// The name of the CSR object.
     pub name: String,
-    /// SHA-256 of the PKCS#10.
+    /// The SHA-256 of the PKCS#10 request.
     pub digest: Digest,
-    /// The bootstrap token it came with; `None` for a kubelet's serving certificate.
+    /// The bootstrap token that authenticated the CSR. `None` if a kubelet used its own
+    /// certificate.
     pub token: Option<TokenId>,
-    /// It was approved; otherwise denied, or still held.
+    /// Whether the CSR was approved. Otherwise it was denied or is still held.
     pub approved: bool,
-    /// When it was judged last.
+    /// When the CSR was last evaluated, in Unix milliseconds.
     pub at_ms: u64,
-    /// Its stage in strict mode.
+    /// The CSR's stage in strict mode.
     pub hold: Hold,
 }
 
-/// The state of a request in strict mode; the transitions are in `csr/strict.rs`.
+/// The stage of a CSR in strict mode. The transitions are in `csr/strict.rs`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hold {
-    /// The cluster is not strict, or the request was denied.
+    /// The cluster is not in strict mode, or the CSR was denied.
     #[default]
     NotHeld,
-    /// Its machine has not said yet that its kubelet starts.
+    /// The machine has not yet reported that its kubelet is starting.
     AwaitingKubelet,
-    /// The kubelet has some seconds to send its own request, if this is another's.
+    /// The kubelet has a few seconds to submit its own CSR, in case this one is from someone else.
     GracePeriod,
-    /// Its token is deleted, and API servers may still accept it from their caches.
+    /// The token is deleted, but API servers may still accept it from their caches.
     TokenRevoked,
-    /// It was the only one, and was approved.
+    /// The CSR was the token's only one, and was approved.
     Approved,
 }
 
 impl Hold {
-    /// Whether it is neither approved nor denied yet.
+    /// Checks whether the CSR is still held, and so neither approved nor denied.
     #[must_use]
     pub fn is_waiting(self) -> bool {
         match self {

@@ -1,5 +1,5 @@
-//! Upgrades of Kubernetes, drains and reboots: what was asked for, and how far it is. Times are
-//! milliseconds since 1970; 0: never.
+//! The requested and current state of Kubernetes upgrades, drains and reboots. Times are in Unix
+//! milliseconds, and 0 means never.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,42 +10,44 @@ use strum::Display;
 use super::JobKind;
 use crate::{NodeName, PauseReason};
 
-/// The maintenance of one cluster.
+/// The maintenance state of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterMaintenance {
-    /// Nothing new begins.
+    /// Whether maintenance is paused, so that no new work starts.
     pub paused: bool,
-    /// The reasons for which Muster has paused the cluster by itself.
+    /// The reasons for which Muster has paused the cluster automatically.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub safety_pauses: BTreeSet<PauseReason>,
-    /// The upgrade that runs, or else the last one.
+    /// The running upgrade, or else the last one.
     pub upgrade: Option<ClusterUpgrade>,
-    /// JSON of the last [`Survey`](muster_cluster::upgrade::Survey), cut to its limits.
+    /// The last [`Survey`](muster_cluster::upgrade::Survey) as JSON, truncated to the storage
+    /// limits.
     pub survey: String,
-    /// When that was asked for.
+    /// When the last survey started.
     pub survey_ms: u64,
-    /// The nodes that were not Ready in the last round of evictions, and those without a [`Turn`] that were cordoned.
+    /// The nodes that were not Ready in the last drain round, and those that were cordoned without
+    /// a [`Turn`].
     pub unavailable: BTreeSet<NodeName>,
-    /// When that round started. It is no evidence for steps that began later.
+    /// When the last drain round started. Its result does not apply to steps that began later.
     pub round_started_ms: u64,
-    /// When that round ended.
+    /// When the last drain round ended.
     pub round_ms: u64,
-    /// Why the last survey or round failed; empty if it did not.
+    /// The error of the last survey or drain round. Empty if it succeeded.
     pub problem: String,
-    /// Such failures in a row.
+    /// The number of consecutive failed surveys and drain rounds.
     pub failures: u32,
-    /// No survey or round starts before this time.
+    /// The earliest time at which the next survey or drain round may start.
     pub retry_at_ms: u64,
-    /// When an operator last decided something, or a job or a turn began or ended.
+    /// When maintenance last progressed: a user acted, or a job or a turn began or ended.
     pub moved_ms: u64,
-    /// The turns of machines whose records were removed meanwhile. Their Nodes are still cordoned,
-    /// so the next node of that name ends the turn.
+    /// The maintenance turns of nodes that were removed part-way, by node name. Their Nodes are
+    /// still cordoned, so the next node with that name completes the turn.
     pub left_turns: BTreeMap<NodeName, Turn>,
 }
 
 impl ClusterMaintenance {
-    /// The upgrade, unless it has ended.
+    /// Returns the running upgrade, if any.
     pub fn running(&self) -> Option<&ClusterUpgrade> {
         self.upgrade.as_ref().filter(|upgrade| upgrade.ended_ms == 0)
     }
@@ -54,87 +56,88 @@ impl ClusterMaintenance {
         self.upgrade.as_mut().filter(|upgrade| upgrade.ended_ms == 0)
     }
 
-    /// The stage of the upgrade that runs.
+    /// Returns the stage of the running upgrade, if any.
     pub fn stage(&self) -> Option<Stage> {
         Some(self.running()?.stages.last()?.stage)
     }
 
-    /// When that stage began; 0 without one.
+    /// Returns when the current upgrade stage began, or 0 if no upgrade is running.
     pub fn stage_ms(&self) -> u64 {
         self.running().and_then(|upgrade| upgrade.stages.last()).map_or(0, |entry| entry.at_ms)
     }
 
-    /// Whether control planes get another version now. None joins or is renewed meanwhile.
+    /// Checks whether the control planes are being upgraded. No control plane joins or renews its
+    /// certificates during that time.
     pub fn changes_control_planes(&self) -> bool {
         !self.paused && matches!(self.stage(), Some(Stage::Etcd | Stage::ControlPlanes))
     }
 }
 
-/// An upgrade of Kubernetes, through one version or several.
+/// A Kubernetes upgrade through one or more versions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterUpgrade {
-    /// The version of the oldest API server when it began.
+    /// The version of the oldest API server when the upgrade began.
     pub from: String,
-    /// The versions in their order; never empty.
+    /// The releases to upgrade through, in order. Never empty.
     pub releases: Vec<Release>,
-    /// The place of the one that is worked on.
+    /// The index of the current release in `releases`.
     pub at: usize,
-    /// Tells this upgrade from others: the sequence of its first event.
+    /// The ID of this upgrade: the sequence number of its first event.
     pub number: u64,
-    /// Tells the work on one version from that on others, in the same way.
+    /// The ID of the work on the current version: the sequence number of that work's first event.
     pub run: u64,
     /// The stages that have begun, oldest first.
     pub stages: Vec<StageEntry>,
-    /// It does not keep to the maintenance hours.
+    /// Whether the upgrade also runs outside the maintenance hours.
     pub any_hour: bool,
-    /// No snapshot of etcd is taken before a version.
+    /// Whether to skip the etcd snapshot before each version.
     pub no_snapshot: bool,
-    /// The members of etcd that need the step before this version.
+    /// The etcd members that need the intermediate etcd upgrade before the current version.
     pub old_members: Vec<String>,
-    /// A survey counts if it was asked for at this time or later.
+    /// The earliest start time of a survey that is still valid for the upgrade.
     pub survey_from_ms: u64,
-    /// When an operator began it.
+    /// When the upgrade began.
     pub began_ms: u64,
-    /// When it was done or cancelled.
+    /// When the upgrade completed or was cancelled.
     pub ended_ms: u64,
-    /// An operator ended it early.
+    /// Whether a user cancelled the upgrade.
     pub cancelled: bool,
 }
 
 impl ClusterUpgrade {
-    /// The version that is worked on.
+    /// Returns the version that is currently being rolled out.
     pub fn version(&self) -> &str {
         self.releases.get(self.at).map_or("", |release| &release.version)
     }
 
-    /// The version that it ends with.
+    /// Returns the final version of the upgrade.
     pub fn to(&self) -> &str {
         self.releases.last().map_or("", |release| &release.version)
     }
 }
 
-/// The stages of each version, in their order.
+/// The stages that an upgrade goes through for each version, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Stage {
-    /// The members of etcd are asked for their versions.
+    /// The versions of the etcd members are checked.
     Check,
-    /// All machines get programs and images.
+    /// All machines download binaries and images.
     Fetch,
-    /// A snapshot of etcd is taken.
+    /// An etcd snapshot is taken.
     Snapshot,
-    /// Old members of etcd take their step, and all must say that they are fit.
+    /// Old etcd members are upgraded to an intermediate version, and all members must be healthy.
     Etcd,
-    /// The static Pods of one control plane after the other.
+    /// The static Pods of the control planes are upgraded, one control plane at a time.
     ControlPlanes,
-    /// What kubeadm has undone in the cluster is set again.
+    /// Cluster settings that kubeadm has reverted are restored.
     Settings,
-    /// Each machine is drained and gets its kubelet.
+    /// Each machine is drained and its kubelet is upgraded.
     Kubelets,
 }
 
-/// A stage, and when it began.
+/// An upgrade stage and its start time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StageEntry {
@@ -146,103 +149,105 @@ pub struct StageEntry {
     pub at_ms: u64,
 }
 
-/// The maintenance of one machine.
+/// The maintenance state of one machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeMaintenance {
-    /// What an operator has asked for, until its turn begins.
+    /// The drain or reboot that a user has requested, until it starts.
     pub asked: Option<Asked>,
-    /// From its cordon until that is lifted.
+    /// The machine's current maintenance turn, which lasts from cordon to uncordon.
     pub turn: Option<Turn>,
-    /// Why its last job failed. Nothing new begins in its cluster until an operator decides.
+    /// The error of the last maintenance job, if it failed. No new maintenance starts in the
+    /// cluster until a user intervenes.
     pub failure: Option<String>,
     /// The [`ClusterUpgrade::run`] that `done` belongs to.
     pub run: u64,
     /// The jobs of that run that have succeeded.
     pub done: Vec<JobKind>,
-    /// The [`ClusterUpgrade::number`] that an operator has left it out of.
+    /// The [`ClusterUpgrade::number`] of the upgrade from which a user has excluded the machine.
     pub skipped_in: u64,
-    /// The version that its kubelet has last been upgraded to; empty if none.
+    /// The version that the kubelet was last upgraded to. Empty if it was never upgraded.
     pub upgraded_to: String,
-    /// Its last turn, which ended at its `round_ms`.
+    /// The machine's last completed maintenance turn. Its `round_ms` is the end time.
     pub last: Option<Turn>,
-    /// When Muster last told it to reboot.
+    /// When Muster last instructed the machine to reboot.
     pub rebooted_ms: u64,
 }
 
-/// An operator's wish for one machine.
+/// A user's request to drain or reboot one machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Asked {
-    /// A drain or a reboot.
+    /// Whether a drain or a reboot is requested.
     pub purpose: Purpose,
-    /// Pods without a controller are evicted too.
+    /// Whether to also evict Pods that have no controller.
     pub force: bool,
-    /// It waits for no budget, pause or failure of another machine.
+    /// Whether to start immediately, ignoring the pool's budget, pauses and failures of other
+    /// machines.
     pub now: bool,
 }
 
-/// Why a machine is drained.
+/// The reason why a machine is drained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[strum(serialize_all = "lowercase")]
 pub enum Purpose {
-    /// For a new kubelet.
+    /// A kubelet upgrade.
     Upgrade,
-    /// For a reboot.
+    /// A reboot.
     Reboot,
-    /// For whatever an operator does with it.
+    /// A drain that a user requested for manual work.
     Drain,
 }
 
-/// The time in which a machine is cordoned.
+/// A maintenance turn: the period in which a machine is cordoned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Turn {
-    /// What it is for.
+    /// The reason for the maintenance.
     pub purpose: Purpose,
-    /// How far it is.
+    /// The current step.
     pub step: Step,
-    /// Pods without a controller are evicted too.
+    /// Whether to also evict Pods that have no controller.
     pub force: bool,
-    /// It goes on beside a failure of another machine.
+    /// Whether the turn continues even if another machine has failed.
     pub now: bool,
-    /// An operator has drained it, so the cordon stays after the work.
+    /// Whether the machine stays cordoned after the work, because a user has drained it.
     pub stays: bool,
-    /// When the machine got this turn, before its drain.
+    /// When the turn began, before the drain.
     pub began_ms: u64,
-    /// When its last Pod left.
+    /// When the last Pod was evicted.
     pub drained_ms: u64,
-    /// When its step began.
+    /// When the current step began.
     pub step_ms: u64,
-    /// When the last round of this step ended that had the machine in it.
+    /// When the last drain round that included the machine ended, within the current step.
     pub round_ms: u64,
-    /// Which Pod does not leave, and why.
+    /// A description of the Pod that blocks the drain, and why.
     pub waits_for: String,
-    /// An event has told of that.
+    /// Whether an event has reported the blocked drain.
     pub wait_told: bool,
-    /// The boot id that the machine had when it was told to reboot.
+    /// The machine's boot ID when it was instructed to reboot.
     pub boot_id: Option<String>,
 }
 
-/// The steps of a turn.
+/// A step of a maintenance turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// Its Pods are evicted.
+    /// The machine's Pods are being evicted.
     Draining,
-    /// It is empty, and waits for its job.
+    /// The machine is drained and is waiting for its job.
     Drained,
-    /// Its job was opened, and has not succeeded yet.
+    /// The machine's job was created and has not succeeded yet.
     Working,
-    /// It has rebooted, and is not known to be well yet.
+    /// The machine has rebooted and is not yet known to be healthy.
     Returning,
-    /// Its cordon is to be lifted.
+    /// The machine is waiting to be uncordoned.
     Uncordoning,
-    /// It stays cordoned until an operator says otherwise.
+    /// The machine stays cordoned until a user uncordons it.
     Held,
 }
 
 impl Turn {
-    /// A turn that begins at that step.
+    /// Creates a turn that starts at the given step.
     pub fn new(purpose: Purpose, step: Step, now_ms: u64) -> Self {
         Self {
             purpose,
@@ -268,12 +273,12 @@ impl Turn {
         }
     }
 
-    /// Goes on after its work, or without it.
+    /// Moves the turn past its work: uncordons the machine, or holds it if a user has drained it.
     pub(crate) fn leave(&mut self, now_ms: u64) {
         self.enter(if self.stays { Step::Held } else { Step::Uncordoning }, now_ms);
     }
 
-    /// Whether the machine may be stopped, or is not known to run well again.
+    /// Checks whether the machine may be stopped, or is not yet known to be healthy again.
     pub fn is_at_work(&self) -> bool {
         matches!(self.step, Step::Working | Step::Returning)
     }

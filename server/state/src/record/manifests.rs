@@ -4,40 +4,40 @@ use serde::{Deserialize, Serialize};
 
 use super::{Cluster, SealedSecret};
 
-/// A cluster's manifests, and what became of them.
+/// A cluster's manifests and the result of applying them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifests {
-    /// Names of the files, in their order. Empty once an operator has taken them away.
+    /// The names of the files, in order. Empty once a user has removed the manifests.
     pub files: Vec<String>,
-    /// How many objects they hold.
+    /// The number of objects in the files.
     pub objects: u32,
-    /// The objects, compressed and sealed. Its revision grows with each change.
+    /// The objects, compressed and sealed. The revision increases with each change.
     pub secret: SealedSecret,
-    /// What became of this revision.
+    /// The result of applying this revision.
     pub outcome: ManifestsOutcome,
-    /// When they were stored, applied, or first refused, in milliseconds since 1970.
+    /// When the manifests were stored, applied or first rejected, in Unix milliseconds.
     pub since_ms: u64,
 }
 
-/// What became of one revision of a cluster's manifests.
+/// The result of applying one revision of a cluster's manifests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ManifestsOutcome {
-    /// Not tried yet.
+    /// No attempt has been made yet.
     Waiting,
-    /// The API server has taken every object. They are not applied again.
+    /// The API server has accepted every object. The manifests are not applied again.
     Applied,
-    /// The last try failed, for this reason. They are tried again.
+    /// The last attempt failed with this error, and will be retried.
     Failed(String),
 }
 
 impl Cluster {
-    /// Its manifests, if it has any.
+    /// Returns the cluster's manifests, if it has any.
     pub fn manifests(&self) -> Option<&Manifests> {
         self.manifests.as_ref().filter(|manifests| !manifests.files.is_empty())
     }
 
-    /// The revision of its manifests, while that has not been applied.
+    /// Returns the revision of the cluster's manifests, if it has not been applied yet.
     pub fn manifests_due(&self) -> Option<u64> {
         let due = self.manifests().filter(|manifests| manifests.outcome != ManifestsOutcome::Applied);
         due.map(|manifests| manifests.secret.revision)

@@ -1,4 +1,4 @@
-//! Machines: what they claim, who they are, what they are told, how far they are.
+//! The record of a machine: its facts, identity, instructions and progress.
 
 use std::collections::BTreeSet;
 
@@ -13,18 +13,18 @@ use crate::{
     failure::Rule,
 };
 
-/// On what grounds a machine was admitted.
+/// The basis on which a machine was admitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Assurance {
-    /// An operator saw its fingerprint.
+    /// A user verified the machine's fingerprint.
     Approved,
-    /// It held a token of the pool.
+    /// The machine presented a token for the pool.
     Token,
-    /// It held the single-use token made for this node.
+    /// The machine presented a token that is bound to this node.
     Bound,
 }
 
-/// Where a node belongs. Frozen at admission.
+/// A node's cluster, pool, role and name. The placement cannot change after admission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Placement {
@@ -32,34 +32,34 @@ pub struct Placement {
     pub cluster: ClusterId,
     /// The pool.
     pub pool: String,
-    /// Its role, from the pool.
+    /// The node's role, taken from the pool.
     pub role: Role,
-    /// Its Kubernetes node name.
+    /// The Kubernetes node name.
     pub name: NodeName,
-    /// On what grounds it was admitted.
+    /// The basis on which the machine was admitted.
     pub assurance: Assurance,
 }
 
-/// Whether a machine was let in.
+/// A machine's approval status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum Standing {
-    /// An operator must decide. The suggestion comes from its token or a selector.
+    /// The machine is waiting for a user's approval.
     Pending {
-        /// Where it would go.
+        /// The placement suggested by the machine's token or a selector, if any.
         suggested: Option<Suggestion>,
-        /// Address it came from, for the bound of the queue.
+        /// The source address of the enrolment, used for the approval queue's per-network limit.
         from: String,
-        /// A note for the approver: a node with the same hardware marks already exists.
+        /// A note for the approver if a node with the same hardware identifiers already exists.
         conflict: Option<String>,
     },
-    /// It has a place: a cluster, a pool, a role and a name.
+    /// The machine is approved and has a placement.
     Admitted(Placement),
-    /// An operator said no, and why.
+    /// A user denied the machine, for the given reason.
     Denied(String),
 }
 
-/// Where a pending machine would go if it were approved without options.
+/// The placement that a pending machine gets if it is approved without options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Suggestion {
@@ -71,89 +71,91 @@ pub struct Suggestion {
     pub name: Option<NodeName>,
 }
 
-/// A node certificate as it was issued; the same answer is given until it is used.
+/// A stored node or server certificate, which is returned again if the request is repeated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Certificate {
-    /// DER, leaf first.
+    /// The certificate chain as DER, leaf first.
     pub chain: Vec<Bytes>,
-    /// End of validity, milliseconds since the Unix epoch.
+    /// The certificate's expiry, in Unix milliseconds.
     pub not_after_ms: u64,
 }
 
-/// The keys a node is bound to.
+/// The keys that a node is bound to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
-    /// 1 after enrolment, one more with each renewal; 0 while it has no key, because its record
-    /// comes from a backup.
+    /// The key generation: 1 after enrolment, incremented by each renewal. 0 while a node restored
+    /// from a backup has no key.
     pub generation: u64,
-    /// SHA-256 of the identity key's SPKI.
+    /// The SHA-256 of the identity key's SPKI.
     pub key: Digest,
-    /// PKCS#10, DER.
+    /// The PKCS#10 request, as DER.
     pub csr: Bytes,
-    /// HPKE public key to which its secrets are sealed.
+    /// The HPKE public key to which the node's secrets are sealed.
     pub sealing_key: Bytes,
-    /// Its certificate, once issued.
+    /// The node's certificate, once issued.
     pub certificate: Option<Certificate>,
-    /// A renewal that has not been used yet.
+    /// The renewed key, if the node has not used it yet.
     pub next: Option<NextIdentity>,
-    /// Keys of earlier generations: whoever shows one is a copy.
+    /// The keys of earlier generations. A machine that presents one is treated as a clone.
     pub previous: Vec<Digest>,
-    /// The key that outlives the power, and signs the others.
+    /// The device key, which survives a power loss and signs the other keys.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub lasting_key: Option<super::LastingKey>,
 }
 
 impl Identity {
-    /// The end of its newest certificate, milliseconds since 1970; 0 if it has none.
+    /// Returns the expiry of the node's newest certificate in Unix milliseconds, or 0 if it has
+    /// none.
     pub fn certified_until_ms(&self) -> u64 {
         let next = self.next.iter().flat_map(|next| &next.certificate);
         next.chain(&self.certificate).map(|issued| issued.not_after_ms).max().unwrap_or_default()
     }
 
-    /// The PKCS#10 (DER) for `key`, if that is the node's current or next key.
+    /// Returns the PKCS#10 request (DER) for `key`, if that is the node's current or next key.
     pub fn request_of(&self, key: &Digest) -> Option<&Bytes> {
         let next = self.next.as_ref().filter(|next| next.key == *key).map(|next| &next.csr);
         if self.key == *key { Some(&self.csr) } else { next }
     }
 }
 
-/// A renewal that has not been used yet: generation + 1.
+/// The identity of the next generation, which becomes current when the node first uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NextIdentity {
-    /// SHA-256 of the new key's SPKI.
+    /// The SHA-256 of the new key's SPKI.
     pub key: Digest,
-    /// PKCS#10, DER.
+    /// The PKCS#10 request, as DER.
     pub csr: Bytes,
-    /// Its certificate, once issued.
+    /// The certificate for the new key, once issued.
     pub certificate: Option<Certificate>,
-    /// A lasting key in the firmware, which is bound when this key is first used.
+    /// A device key in firmware, which is bound to the node when the new key is first used.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub lasting_key: Option<super::ProvedKey>,
 }
 
-/// The last two runs of the agent that attached. A run that was replaced never comes back, unless
-/// two agents hold one key.
+/// The last two agent processes that connected for a node. A replaced process never reconnects
+/// unless two agents share one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Instances {
-    /// The one that attached last.
+    /// The ID of the process that connected last.
     pub last: u64,
-    /// The one before.
+    /// The ID of the previous process.
     pub before: u64,
-    /// How often in a row the one before has taken its place back.
+    /// The number of consecutive times that a replaced process has reconnected.
     pub returns: u32,
 }
 
 impl Instances {
-    /// None was seen.
+    /// Checks whether no agent process has connected yet.
     pub fn is_empty(&self) -> bool {
         self.last == 0
     }
 
-    /// Records that a run attached. Returns how often in a row a replaced run has come back.
+    /// Records that an agent process has connected. Returns the number of consecutive times that a
+    /// replaced process has reconnected.
     pub fn note(&mut self, instance: u64) -> u32 {
         if instance == 0 || instance == self.last {
             return 0;
@@ -164,142 +166,147 @@ impl Instances {
     }
 }
 
-/// What went wrong last.
+/// The most recent failure of a node's join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LastFailure {
-    /// Step id.
+    /// The ID of the step that failed.
     pub step: String,
-    /// The cause, one of a fixed set of words.
+    /// The cause, from a fixed set of identifiers.
     pub cause: String,
-    /// kubeadm's last error, scrubbed.
+    /// kubeadm's last error, with secrets redacted.
     pub message: String,
-    /// What follows from the failure.
+    /// The retry policy for the failure.
     pub rule: Rule,
-    /// Failures in a row.
+    /// The number of consecutive failures.
     pub count: u32,
-    /// Time of the failure, milliseconds since 1970.
+    /// When the failure occurred, in Unix milliseconds.
     pub at_ms: u64,
-    /// When it is tried again; 0: not by itself.
+    /// When the step is retried, in Unix milliseconds. 0 if it is not retried automatically.
     pub retry_at_ms: u64,
 }
 
-/// A phase and when it was entered.
+/// A phase and the time at which a node entered it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PhaseEntry {
     /// The phase.
     pub phase: Phase,
-    /// When it was entered.
+    /// When the node entered the phase, in Unix milliseconds.
     pub at_ms: u64,
 }
 
-/// A member of etcd as a machine saw it.
+/// An entry of etcd's member list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdMember {
-    /// Hex.
+    /// The member ID, in hex.
     pub id: String,
-    /// Empty if it never started.
+    /// The member's name. Empty if the member has never started.
     pub name: String,
-    /// Peer URLs.
+    /// The member's peer URLs.
     pub peer_urls: Vec<String>,
-    /// It does not vote yet.
+    /// Whether the member is a non-voting learner.
     pub learner: bool,
 }
 
-/// A machine.
+/// A machine that has enrolled in the fleet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// Its id, in its SPIFFE id.
+    /// The node ID, which is part of its SPIFFE ID.
     pub id: NodeId,
-    /// When it was first seen.
+    /// When the machine first enrolled, in Unix milliseconds.
     pub created_ms: u64,
     /// The hardware facts that the machine claims.
     pub facts: Facts,
-    /// Grows when the claims change.
+    /// The revision of `facts`, which increases when they change.
     pub facts_revision: u64,
-    /// The keys it is bound to.
+    /// The keys that the node is bound to.
     pub identity: Identity,
-    /// Whether it was let in.
+    /// The machine's approval status.
     pub standing: Standing,
-    /// The enrolment token it came with.
+    /// The enrolment token that the machine used, if any.
     pub enrolment_token: Option<TokenId>,
-    /// Where it is; the last entry of the timeline.
+    /// The current phase, which is the last entry of the timeline.
     pub phase: Phase,
-    /// Why it is there.
+    /// A status message that explains the current phase.
     pub message: String,
-    /// Phases and when each was entered.
+    /// The node's phase history, oldest first.
     pub timeline: Vec<PhaseEntry>,
-    /// Why it is locked.
+    /// The reason for the lock, if the node is locked.
     pub locked: Option<String>,
-    /// Its last preflight report.
+    /// The last preflight report.
     pub preflight: Option<Preflight>,
-    /// Grows when the report changes.
+    /// The revision of the preflight report, which increases when the report changes.
     pub preflight_revision: u64,
-    /// Revision of the report that was judged last; 0: none.
+    /// The revision of the last preflight report that was evaluated, or 0 if there is none.
     pub preflight_judged: u64,
-    /// The report was judged good enough.
+    /// Whether the preflight report passed.
     pub preflight_passed: bool,
-    /// Boot id of its last hello.
+    /// The kernel boot ID from the agent's last hello.
     pub boot_id: String,
-    /// The last two runs of its agent that attached.
+    /// The last two agent processes that connected.
     pub instances: Instances,
-    /// Version of its agent.
+    /// The agent's version.
     pub agent_version: String,
-    /// Its results come from a rehearsal.
+    /// Whether the machine is simulated.
     pub rehearsed: bool,
-    /// Its last hello or report, or when its stream was found to have ended.
+    /// When the agent last sent a hello or a report, or its stream was found to have ended, in Unix
+    /// milliseconds.
     pub last_seen_ms: u64,
-    /// Grows when the join starts anew; 0: never told anything.
+    /// The number of the current join attempt, or 0 if none has started.
     pub attempt: u32,
-    /// Steps of the attempt, in order.
+    /// The steps of the current join attempt, in order.
     pub steps: Vec<Job>,
-    /// Its tasks and orders, oldest first: all open ones, and the last that have ended.
+    /// The node's jobs other than join steps, oldest first: all open ones and the most recently
+    /// finished.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub jobs: Vec<Job>,
-    /// The kinds of jobs that its agent knows.
+    /// The kinds of jobs that the agent supports.
     pub job_kinds: JobKinds,
-    /// The labels and taints that Muster has given its Node.
+    /// The labels and taints that Muster has set on the Node object.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub labelling: Labelling,
-    /// When it was checked that what was set is still so.
+    /// The timestamps of the node's drift checks.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub upkeep: super::NodeUpkeep,
-    /// Its drain, reboot or upgrade.
+    /// The state of the node's drain, reboot or upgrade.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub maintenance: super::maintenance::NodeMaintenance,
-    /// What went wrong last.
+    /// The most recent join failure, if any.
     pub failure: Option<LastFailure>,
-    /// Failures in a row.
+    /// The number of consecutive join failures.
     pub failures: u32,
-    /// The bootstrap token of this attempt.
+    /// The bootstrap token of the current attempt.
     pub bootstrap_token: Option<TokenId>,
-    /// What its agent saw of its Node.
+    /// The agent's last observation of its own Node object.
     pub observation: Option<Observation>,
-    /// The stream of its agent, as far as servers have told.
+    /// The agent's current stream, as last reported by a server. `None` if the agent is
+    /// disconnected.
     pub attached: Option<Attachment>,
-    /// How its last stream ended, while it has none.
+    /// How the agent's last stream ended, while the agent is disconnected.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub departure: Option<Departure>,
-    /// Since when its machine is being probed; `None` once it has answered or counts as gone.
+    /// When the current liveness probe started, in Unix milliseconds. `None` once the machine has
+    /// answered or counts as gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probed_ms: Option<u64>,
-    /// While it waits: the nodes with its marks whose agents have answered meanwhile. So it is none
-    /// of them.
+    /// For a pending machine: the nodes with the same hardware identifiers whose agents have
+    /// responded since it enrolled, and which are therefore different machines.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
-    /// What the cluster's own API says of its Node.
+    /// The Node object, as last observed in the cluster's API.
     pub api: Option<Witnessed>,
-    /// Certificate requests that were judged in its name, oldest first.
+    /// The decisions on the node's CSRs, oldest first.
     pub requests: Vec<JudgedRequest>,
-    /// Grows with every change of what it is told.
+    /// The record's revision, which increases whenever the node's instructions or status may have
+    /// changed.
     pub revision: u64,
 }
 
 impl Node {
-    /// Where it belongs, if it was let in.
+    /// Returns the node's placement, if the machine is approved.
     pub fn placement(&self) -> Option<&Placement> {
         match &self.standing {
             Standing::Admitted(placement) => Some(placement),
@@ -307,7 +314,7 @@ impl Node {
         }
     }
 
-    /// The address that it came from, while it waits for an operator.
+    /// Returns the machine's source address, if it is pending approval.
     pub fn waits_from(&self) -> Option<&str> {
         match &self.standing {
             Standing::Pending { from, .. } => Some(from),
@@ -315,57 +322,59 @@ impl Node {
         }
     }
 
-    /// It was let in as a control plane.
+    /// Checks whether the machine was approved as a control plane.
     pub fn is_control_plane(&self) -> bool {
         self.placement().is_some_and(|place| place.role == Role::ControlPlane)
     }
 
-    /// Refuses a node that is locked.
+    /// Fails if the node is locked.
     pub(crate) fn check_unlocked(&self) -> Result<(), crate::Refusal> {
         self.locked.clone().map_or(Ok(()), |reason| Err(crate::Refusal::Locked(reason)))
     }
 
-    /// Its name, or its id where it has none yet.
+    /// Returns the node's name, or its ID if it has no name yet.
     pub fn label(&self) -> String {
         self.placement().map_or_else(|| self.id.to_string(), |placement| placement.name.to_string())
     }
 
-    /// The first step that is not done.
+    /// Returns the first join step that has not succeeded.
     pub fn current_step(&self) -> Option<&Job> {
         self.steps.iter().find(|step| step.state != JobState::Done)
     }
 
-    /// That key is, or is about to be, its identity.
+    /// Checks whether `key` is the node's current or next identity key.
     pub fn owns_key(&self, key: &Digest) -> bool {
         self.identity.key == *key || self.identity.next.as_ref().is_some_and(|next| next.key == *key)
     }
 }
 
 impl Node {
-    /// All steps of its attempt that join it (all but waiting for Ready) are done.
+    /// Checks whether all steps of the join have succeeded, apart from waiting for the Node to be
+    /// Ready.
     pub fn has_joined(&self) -> bool {
         self.steps.iter().any(|step| step.kind.ends_join())
             && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
-    /// Returns whether its agent may offer tunnels: it is a real control plane that has joined, is
-    /// proven and is not locked.
+    /// Checks whether the agent may offer tunnels: the node is a joined, unlocked control plane
+    /// that has a verified key and is not simulated.
     pub fn may_tunnel(&self) -> bool {
         self.is_control_plane() && self.has_joined() && self.is_proven() && self.locked.is_none() && !self.rehearsed
     }
 
-    /// Returns whether its agent may offer tunnels, and is connected.
+    /// Checks whether the agent may offer tunnels and is connected.
     pub fn offers_tunnel(&self) -> bool {
         self.may_tunnel() && self.attached.is_some()
     }
 
-    /// Whether its attempt has stopped: it is over, or stands at a failed step.
+    /// Checks whether no join attempt is in progress: there is none, or its current step has
+    /// failed.
     pub fn has_stopped(&self) -> bool {
         self.steps.is_empty() || self.current_step().is_some_and(|step| step.state == JobState::Failed)
     }
 
-    /// Whether it may start a join: admitted, with a proven key, past preflight, not locked, not
-    /// failed, and not joining.
+    /// Checks whether the node may start a join: it is approved, has a verified key, has passed
+    /// preflight, and is not locked, failed or already joining.
     pub fn may_begin(&self) -> bool {
         self.placement().is_some()
             && self.is_proven()
@@ -375,8 +384,8 @@ impl Node {
             && self.failure.is_none()
     }
 
-    /// The cluster has a Ready Node of its name although it has not joined: kubeadm would refuse
-    /// it.
+    /// Checks whether the cluster already has a Ready Node with this node's name before the node
+    /// has joined. kubeadm would reject the join.
     pub fn finds_its_name_taken(&self) -> bool {
         let seen = self.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
         self.steps.is_empty() && seen.is_some_and(|node| node.ready)

@@ -1,43 +1,43 @@
-//! What is known of a Node object, and from whom.
+//! Observations of a Node object, made by its agent or by the leader.
 
 use serde::{Deserialize, Serialize};
 
-/// What the agent saw of its own Node.
+/// An agent's observation of its own Node object.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Observation {
-    /// The Node exists.
+    /// Whether the Node exists.
     pub found: bool,
-    /// Its Ready condition is True.
+    /// Whether the Node's Ready condition is True.
     pub ready: bool,
-    /// Reason and message of the condition.
+    /// The reason and message of the Ready condition.
     pub message: String,
-    /// As the Node says.
+    /// The kubelet version in the Node's status.
     pub kubelet_version: String,
-    /// uid of the Node object.
+    /// The UID of the Node object.
     pub uid: String,
 }
 
-/// A Node object, as far as Muster looks at it.
+/// The fields of a Node object that Muster uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApiNode {
-    /// uid of the object.
+    /// The UID of the Node object.
     pub uid: String,
-    /// Its Ready condition is True.
+    /// Whether the Node's Ready condition is True.
     pub ready: bool,
-    /// Reason and message of the condition.
+    /// The reason and message of the Ready condition.
     pub message: String,
-    /// As the kubelet says.
+    /// The kubelet version in the Node's status.
     pub kubelet_version: String,
 }
 
-/// What the cluster's API said of a node, and when it was noted.
+/// The leader's timestamped observation of a Node object in the cluster's API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Witnessed {
-    /// The Node; `None`: it was there and is gone.
+    /// The Node, or `None` if it existed and has been deleted.
     pub node: Option<ApiNode>,
-    /// When this was noted.
+    /// When the observation was recorded, in Unix milliseconds.
     pub at_ms: u64,
 }

@@ -1,4 +1,4 @@
-//! Who commands the fleet.
+//! The fleet's user accounts and their roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,47 +6,49 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Digest, State, TokenId};
 
-/// What an operator may do. Each role may do all that the ones before it may.
+/// A user's role. Each role includes the permissions of the roles before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OperatorRole {
-    /// Read and watch.
+    /// Can read and watch.
     Look,
-    /// Decide about machines, too: let them in or not, try them again, lock them.
+    /// Can also approve, deny, retry and lock machines.
     Approve,
-    /// All.
+    /// Has full access.
     Administer,
 }
 
-/// A person or a pipeline, by name and key.
+/// A user account for a person or a pipeline, identified by name and key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Operator {
-    /// SHA-256 of the SPKI of the one key that counts.
+    /// The SHA-256 of the SPKI of the user's only valid key.
     pub key: Digest,
-    /// What the operator may do.
+    /// The user's role.
     pub role: OperatorRole,
-    /// Milliseconds since 1970.
+    /// When the user was added, in Unix milliseconds.
     pub added_ms: u64,
-    /// Milliseconds since 1970.
+    /// When the user was revoked, in Unix milliseconds.
     pub revoked_ms: Option<u64>,
-    /// What was made under this name, with this key or an earlier one.
+    /// The credentials and accounts that were created under this user name, with the current or an
+    /// earlier key.
     #[serde(default, skip_serializing_if = "Made::is_empty")]
     pub made: Made,
 }
 
-/// What an operator has made or was given that outlives a revocation.
+/// The credentials and accounts that a user has created or received, which stay valid after the
+/// user is revoked.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Made {
-    /// Tokens of all kinds, for as long as the state has them.
+    /// The tokens of all kinds that the user created and that still exist in the state.
     pub tokens: BTreeSet<TokenId>,
-    /// Names of operators that were added.
+    /// The names of the users that the user added.
     pub operators: BTreeSet<String>,
-    /// Servers that were approved or promoted.
+    /// The servers that the user approved or promoted.
     pub servers: BTreeSet<u64>,
-    /// How many backups were taken.
+    /// The number of backups that the user took.
     pub backups: u64,
-    /// For each cluster, when the last certificate for its API ends, in milliseconds since 1970.
+    /// The latest expiry of the user's API certificates for each cluster, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub certified_until_ms: BTreeMap<ClusterId, u64>,
 }
@@ -57,17 +59,18 @@ impl Made {
     }
 }
 
-/// The name prefix of the operators that stand for root on a voter's host.
+/// The name prefix of the users that represent root on a voter's host.
 pub const OF_HOSTS: &str = "server-";
 
-/// The name of the operator that stands for root on that voter's host.
+/// Returns the name of the user that represents root on the given voter's host.
 #[must_use]
 pub fn operator_of_host(server: u64) -> String {
     format!("{OF_HOSTS}{server}")
 }
 
 impl State {
-    /// The role of an operator with this key; `None` if the name or key is unknown or revoked.
+    /// Returns the role of the user with this name and key, or `None` if the user is unknown, has
+    /// another key or is revoked.
     pub fn role_of_operator(&self, name: &str, key: &Digest) -> Option<OperatorRole> {
         let operator = self.operators.get(name).filter(|operator| operator.key == *key)?;
         operator.revoked_ms.is_none().then_some(operator.role)

@@ -1,27 +1,27 @@
-//! Machines that an operator has taken out or kept out.
+//! The records of machines that were removed or denied.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Digest, NodeName, facts::Facts};
 
-/// A machine that was removed or denied: no token of a pool lets it in again, and nobody renews its
-/// kubelet's certificate.
+/// A machine that was removed or denied. No pool token admits it again, and its kubelet's
+/// certificate is not renewed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemovedNode {
-    /// What it was called, or its id.
+    /// The node's name, or its ID if it had no name.
     pub label: String,
-    /// Milliseconds since 1970.
+    /// When the machine was removed, in Unix milliseconds.
     pub removed_ms: u64,
-    /// Why, in words.
+    /// The reason for the removal.
     pub reason: String,
-    /// SHA-256 of the SPKI of each key that it had.
+    /// The SHA-256 of the SPKI of each key that the machine had.
     pub keys: Vec<Digest>,
-    /// The marks of its hardware, and nothing else that it claimed.
+    /// The machine's hardware identifiers. Its other facts are not kept.
     pub hardware: Facts,
-    /// Its name in a cluster, until another machine takes it.
+    /// The node's cluster and name, until another machine takes that name.
     pub name: Option<(ClusterId, NodeName)>,
-    /// Its whole record, as long as its removal can be taken back.
+    /// The node's full record, for as long as the removal can be undone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub record: Option<Box<super::Node>>,
 }

@@ -1,5 +1,4 @@
-//! Muster's own servers: who asked to become one, who was let in, and what each is to be in the
-//! Raft group.
+//! The records of Muster's own servers: join requests, approvals and desired Raft roles.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,21 +10,21 @@ use crate::{Bytes, Digest, TokenId, version::Version};
 #[strum(serialize_all = "lowercase")]
 #[serde(deny_unknown_fields)]
 pub enum ServerStanding {
-    /// It has asked, and waits for an operator.
+    /// The server has requested to join and is waiting for approval.
     Pending,
-    /// It receives the log, serves agents, and holds no data keys.
+    /// The server replicates the log and serves agents, but holds no data keys.
     Learner,
-    /// It is to vote, and to hold the data keys.
+    /// The server should be a voter and hold the data keys.
     Voter,
-    /// It is to leave, or has left, for good: its id is never used again.
+    /// The server is leaving or has left permanently. Its ID is never reused.
     Removed {
-        /// An operator accepts that the voters that remain may not be enough to go on.
+        /// Whether a user has accepted that the remaining voters may not form a quorum.
         forced: bool,
     },
 }
 
 impl ServerStanding {
-    /// It is, or is to be, a member of the Raft group.
+    /// Checks whether the server is, or is about to become, a member of the Raft group.
     pub fn is_member(self) -> bool {
         match self {
             Self::Learner | Self::Voter => true,
@@ -33,7 +32,7 @@ impl ServerStanding {
         }
     }
 
-    /// It was taken out of the fleet.
+    /// Checks whether the server was removed from the fleet.
     pub fn is_removed(self) -> bool {
         match self {
             Self::Removed { .. } => true,
@@ -42,15 +41,15 @@ impl ServerStanding {
     }
 }
 
-/// Where others reach a server, listener by listener.
+/// The URLs at which clients reach each of a server's listeners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerUrls {
-    /// Enrolment (9443).
+    /// The URLs of the enrolment listener (port 9443).
     pub enrolment: Vec<String>,
-    /// Nodes (9444).
+    /// The URLs of the listener for node agents (port 9444).
     pub nodes: Vec<String>,
-    /// Operators (9445).
+    /// The URLs of the listener for users (port 9445).
     pub operators: Vec<String>,
 }
 
@@ -58,64 +57,66 @@ pub struct ServerUrls {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerRecord {
-    /// Its number in the Raft group.
+    /// The server's ID in the Raft group.
     pub id: u64,
-    /// SHA-256 of its identity key's SPKI: what an operator compares.
+    /// The SHA-256 of the SPKI of the server's identity key. This is the fingerprint that a user
+    /// verifies.
     pub key: Digest,
-    /// PKCS#10, DER; empty for the founder, which signed for itself.
+    /// The PKCS#10 request, as DER. Empty for the first server, which signed its own certificate.
     pub csr: Bytes,
-    /// HPKE public key to which data keys are sealed; empty while not known.
+    /// The HPKE public key to which data keys are sealed. Empty while it is unknown.
     pub sealing_key: Bytes,
-    /// `host:port` of its peer listener.
+    /// The `host:port` of the server's peer listener.
     pub address: String,
-    /// Its other listeners.
+    /// The URLs of the server's other listeners.
     pub urls: ServerUrls,
-    /// Version of its program.
+    /// The version of the server's binary.
     pub version: String,
-    /// Newest version of the state that its program knows.
+    /// The newest state version that the server supports.
     pub knows: Version,
-    /// How often its data directory was opened, as it said last; 0: it never ran as a member.
+    /// The last reported number of times that the server's data directory has been opened. 0 if the
+    /// server has never run as a member.
     pub generation: u64,
-    /// What it is to be.
+    /// The server's desired role.
     pub standing: ServerStanding,
-    /// When it asked first, milliseconds since the Unix epoch.
+    /// When the server first requested to join, in Unix milliseconds.
     pub requested_ms: u64,
-    /// When it asked last, or started last.
+    /// When the server last requested to join or started, in Unix milliseconds.
     pub seen_ms: u64,
-    /// When its standing changed last.
+    /// When `standing` last changed, in Unix milliseconds.
     pub since_ms: u64,
-    /// Address it asked from; empty for the founder.
+    /// The source address of the join request. Empty for the first server.
     pub from: String,
-    /// The token it came with.
+    /// The server token that was used to join, if any.
     pub token: Option<TokenId>,
-    /// Its certificate, once issued. Not secret: it is good only with the key that never left the
-    /// server.
+    /// The server's certificate, once issued. It is not secret, because its private key never
+    /// leaves the server.
     pub certificate: Option<Certificate>,
-    /// The newest data key epoch that it was ever given; 0: none. Kept after a removal, because
-    /// that epoch must then be replaced.
+    /// The newest data key epoch that the server was ever given, or 0 if none. Kept after a
+    /// removal, because that epoch must then be replaced.
     pub knew_epoch: u32,
 }
 
-/// Lets one server ask to join. Only its hash is known here.
+/// A token with which one server can request to join. Only the hash of its public key is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServerToken {
-    /// Public part.
+    /// The token's public ID.
     pub id: TokenId,
-    /// SHA-256 of its public key.
+    /// The SHA-256 of the token's public key.
     pub key_sha256: Digest,
-    /// When it was made.
+    /// When the token was created, in Unix milliseconds.
     pub created_ms: u64,
-    /// When it runs out.
+    /// When the token expires, in Unix milliseconds.
     pub expires_ms: u64,
-    /// The server that used it.
+    /// The ID of the server that used the token, if any.
     pub used_by: Option<u64>,
-    /// How often somebody else came with it after it was used or had run out.
+    /// The number of times that the token was presented after it was used or had expired.
     pub misuses: u32,
 }
 
 impl ServerToken {
-    /// A server may ask to join with it.
+    /// Checks whether the token is unused and has not expired.
     pub fn is_live(&self, now_ms: u64) -> bool {
         self.used_by.is_none() && now_ms < self.expires_ms
     }

@@ -1,42 +1,48 @@
-//! When Muster last checked that what it has set is still so.
+//! The timestamps of drift checks, which verify that the settings that Muster manages are still in
+//! place.
 
 use serde::{Deserialize, Serialize};
 
-/// The times of one kind of check, in milliseconds since 1970; 0: never.
+/// The timestamps of one kind of drift check, in Unix milliseconds. 0 means never.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Checked {
-    /// When something last happened that calls for a check.
+    /// When the last change occurred that requires a check.
     pub changed_ms: u64,
-    /// When the last check that succeeded was begun.
+    /// When the last successful check started.
     pub checked_ms: u64,
 }
 
 impl Checked {
-    /// Something has happened that no check has seen.
+    /// Checks whether a change has occurred since the last successful check started.
     pub fn is_outdated(&self) -> bool {
         self.changed_ms != 0 && self.changed_ms >= self.checked_ms
     }
 }
 
-/// The checks of a cluster.
+/// The drift check state of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterUpkeep {
-    /// Of bindings and add-ons. A control plane that says another version calls for one.
+    /// The check of role bindings and add-ons, which is triggered when a control plane reports a
+    /// new version.
     pub settings: Checked,
-    /// When one of its API servers last said another version; 0: never.
+    /// When one of the cluster's API servers last reported a new version, in Unix milliseconds. 0
+    /// means never.
     pub upgraded_ms: u64,
-    /// The version in the spec has followed the control planes, so a cluster file may lag behind.
+    /// Whether the spec's version was updated to match the control planes, so that a user's cluster
+    /// file may be out of date.
     pub has_followed: bool,
 }
 
-/// The checks of a node.
+/// The drift check state of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeUpkeep {
-    /// Of patches and kubeconfigs. Another version calls for one.
+    /// The check of patches and kubeconfigs, which is triggered when the node reports a new
+    /// version.
     pub settings: Checked,
-    /// When the last check of its Node's labels and taints was begun; 0: never.
+    /// When the last check of the Node's labels and taints started, in Unix milliseconds. 0 means
+    /// never.
     pub labels_ms: u64,
 }

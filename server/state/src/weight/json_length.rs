@@ -1,8 +1,8 @@
-//! The length of a value's JSON, exactly as serde_json writes it.
+//! Computes the exact length of a value's JSON, as serde_json would write it.
 //!
-//! serde_json looks at each byte of a text by itself, and most of the state is long texts. No entry
-//! is applied while the state is measured. So the shapes that records have are counted here, and
-//! any other is left to serde_json.
+//! serde_json processes strings byte by byte, most of the state is long strings, and no log entry
+//! is applied while the state is measured. This module therefore counts the types that records use
+//! directly, and falls back to serde_json for any others.
 
 use serde::{
     Serialize, Serializer,
@@ -10,7 +10,7 @@ use serde::{
 };
 use serde_json::{Error, Result};
 
-/// How long its JSON is: that is what logs and snapshots hold.
+/// Returns the length of a value's JSON in bytes, which is its size in the log and in snapshots.
 pub(super) fn bytes_of(what: &impl Serialize) -> u64 {
     // A record that can't be serialised would have stopped the log earlier.
     let written = || serde_json::to_vec(what).map_or(0, |json| json.len());
@@ -19,7 +19,7 @@ pub(super) fn bytes_of(what: &impl Serialize) -> u64 {
 
 struct Length {
     bytes: usize,
-    /// A key of a map gets quotes if it has none.
+    /// Whether the value is quoted. An unquoted value gets quotes when it is used as a map key.
     has_quotes: bool,
 }
 
@@ -27,7 +27,7 @@ const fn unquoted(bytes: usize) -> Result<Length> {
     Ok(Length { bytes, has_quotes: false })
 }
 
-/// The length with quotes and escapes (RFC 8259, 7).
+/// Returns the length of a JSON string, including quotes and escapes (RFC 8259, section 7).
 #[inline]
 fn text_bytes(text: &str) -> usize {
     let added = |byte| match byte {
@@ -35,7 +35,7 @@ fn text_bytes(text: &str) -> usize {
         ..0x20 => 5,
         _ => 0,
     };
-    // It does not stop early, so the compiler can compare many bytes at once.
+    // The fold does not short-circuit, so the compiler can vectorise it.
     let has_escapes = text.bytes().fold(false, |found, byte| found | (byte < 0x20) | (byte == b'"') | (byte == b'\\'));
     2 + text.len() + if has_escapes { text.bytes().map(added).sum() } else { 0 }
 }
@@ -44,7 +44,7 @@ fn digits(number: u64) -> usize {
     number.checked_ilog10().map_or(1, |log| log as usize + 1)
 }
 
-/// The length of `{"variant":}`.
+/// Returns the length of `{"variant":}`.
 fn variant_bytes(variant: &str) -> usize {
     text_bytes(variant) + 3
 }
@@ -55,7 +55,7 @@ fn not_counted<T>() -> Result<T> {
 
 struct Counter;
 
-/// Methods of [`Serializer`], one on each line.
+/// Defines [`Serializer`] methods, one per line.
 macro_rules! methods {
     ($($name:ident($($argument:tt: $kind:ty),*) -> $gives:ty = $body:expr;)*) => {
         $(fn $name(self, $($argument: $kind),*) -> Result<$gives> { $body })*
@@ -124,21 +124,22 @@ impl Serializer for Counter {
     }
 }
 
-/// An array or an object.
+/// The running length of a JSON array or object.
 struct Items {
-    /// Without brackets and commas.
+    /// The length of the items, without brackets and commas.
     bytes: usize,
     count: usize,
 }
 
 impl Items {
-    /// None yet, with so many bytes around the brackets.
+    /// Starts an empty array or object, with `bytes` additional bytes outside its brackets.
     const fn within(bytes: usize) -> Result<Self> {
         Ok(Self { bytes, count: 0 })
     }
 }
 
-/// One of serde's traits for [`Items`], with its method that takes a value.
+/// Implements one of serde's compound serializer traits for [`Items`], given the name of its method
+/// that adds a value.
 macro_rules! items {
     ($kind:ident, $add:ident($($key:ident)?) $(, $more:item)?) => {
         impl ser::$kind for Items {

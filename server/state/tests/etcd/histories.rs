@@ -1,5 +1,5 @@
-//! Random histories: whatever is seen of etcd and asked of it, only what may be taken out is
-//! (`world/invariants/etcd.rs` looks after every command).
+//! Property test: no random sequence of observations and commands removes an etcd member unsafely.
+//! `world/invariants/etcd.rs` checks the invariants after every command.
 
 use muster_state::{
     NodeId,
@@ -11,7 +11,8 @@ use proptest::prelude::*;
 use super::{c1, drop_learner, grant, machine, one_at_etcd, remove, watched};
 use crate::world::{World, friendly::failure};
 
-/// Any command on etcd, on any member, and now and then what somebody would do next.
+/// Returns a random etcd command for a random member, or occasionally the next command of the
+/// normal join flow.
 fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command {
     let id = format!("{:x}", a % 5);
     let machines: Vec<NodeId> = world.state.nodes.keys().cloned().collect();
@@ -50,7 +51,7 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn in_any_history_only_what_may_be_is_taken_out(choices in prop::collection::vec(any::<[u8; 3]>(), 1..200)) {
+    fn random_histories_never_remove_members_unsafely(choices in prop::collection::vec(any::<[u8; 3]>(), 1..200)) {
         let (mut world, _) = one_at_etcd();
         machine(&mut world, 3);
         for choice in choices {

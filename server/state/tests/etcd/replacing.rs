@@ -1,11 +1,11 @@
-//! A control plane whose machine was installed anew.
+//! Tests of replacing a control plane whose machine was reinstalled.
 
 use muster_state::command::{ApproveNode, Enrol};
 
 use super::*;
 use crate::world;
 
-/// Approves the machine that shows the hardware of `old` under other keys, in its place.
+/// Enrols a machine with the hardware of `old` and new keys, and approves it as the replacement.
 fn replace(world: &mut World, old: &NodeId) -> Result<(), Refusal> {
     let facts = world.node(old).facts.clone();
     let again = Enrol { facts, ..world::enrol(9, None) };
@@ -14,12 +14,12 @@ fn replace(world: &mut World, old: &NodeId) -> Result<(), Refusal> {
 }
 
 #[test]
-fn a_control_planes_place_is_given_to_its_machine_installed_anew_once_its_member_is_out() {
+fn replacing_control_plane_requires_etcd_member_removal() {
     let (mut world, old) = one_at_etcd();
     world.advance_to(&old, JobKind::WaitReady);
     for (members, problem) in [
-        // Nobody has looked, it is there at its address, it is there under its name at another, and
-        // it is out.
+        // Cases: no observation, a member with its address, a member with its name at another
+        // address, and no member.
         (vec![], "may hold an etcd member"),
         (vec![voter("a", 1), voter("b", 2)], "muster etcd remove c1 b"),
         (

@@ -1,6 +1,6 @@
-//! Each stored type refuses what it does not know, and has the fields and variants that it had.
-//! Nothing here lists the types: serde's own words for what it expected are taken from everything
-//! that is golden.
+//! Checks that every stored type rejects unknown fields and keeps its fields and variants. The
+//! types are not listed here: they are collected from serde's "expected ..." errors by mutating the
+//! golden files.
 
 use std::{collections::BTreeSet, fs};
 
@@ -14,11 +14,11 @@ use serde_json::{Value, json};
 
 use super::{golden, is_blessed, snapshot_of};
 
-/// The fields of each type and the variants of each enum, a line for each.
+/// Golden file with one line per type, listing its fields or variants.
 const FILE: &str = "forms.txt";
 const STRANGER: &str = "?";
 
-/// Why a text can't be read; none if it can.
+/// A function that returns the decoding error for a value, or `None` if it decodes.
 type Refuses = fn(&Value) -> Option<String>;
 
 fn refuses<T: DeserializeOwned>(value: &Value) -> Option<String> {
@@ -29,11 +29,11 @@ fn refuses_snapshot(value: &Value) -> Option<String> {
     State::from_snapshot(value.to_string().as_bytes()).err().map(|error| error.to_string())
 }
 
-/// Puts a stranger into each place of a value in turn, and collects what was expected there
-/// instead.
+/// Inserts an unknown name at each position in a JSON value and collects the names that serde
+/// expected.
 struct Prober {
     refuses: Refuses,
-    /// Places of one kind are tried once.
+    /// Shapes already probed, so that each is tried only once.
     seen: BTreeSet<String>,
     expected: BTreeSet<String>,
 }
@@ -59,7 +59,7 @@ impl Prober {
                 }
             }
             Value::Array(items) => (0..items.len()).for_each(|at| self.probe(whole, &format!("{place}/{at}"))),
-            // Variants without content.
+            // Unit variants.
             Value::String(text)
                 if text.starts_with(char::is_uppercase) && self.seen.insert(format!("{last}={text}")) =>
             {
@@ -83,7 +83,7 @@ impl Prober {
 }
 
 #[test]
-fn no_stored_type_has_other_fields_than_it_had_or_passes_over_one() {
+fn stored_types_keep_their_fields_and_reject_unknown_ones() {
     let kinds: [(&str, Refuses); 6] = [
         ("command/", refuses::<CommandEnvelope>),
         ("reply/", refuses::<Result<Reply, Refusal>>),

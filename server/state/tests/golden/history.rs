@@ -1,7 +1,6 @@
-//! A history that servers of this version have gone through: a program of any later revision gives
-//! the same replies, comes to the same states and hashes them alike, or it has to wait for a
-//! version of its own. Otherwise servers of two revisions would drift apart, or stop when they
-//! compare their states.
+//! Replays a recorded command history for each state version. Every later build must produce the
+//! same replies, states and hashes, or gate the change behind a new version. Otherwise servers of
+//! different builds would diverge, or stop when they compare their states.
 
 use std::{collections::BTreeSet, fmt::Write as _, fs, path::PathBuf};
 
@@ -19,20 +18,20 @@ use crate::{
 
 const COMMANDS: u32 = 600;
 const HASHED_EVERY: usize = 50;
-/// As many as [`State::hash_part`] has.
+/// Number of parts of [`State::hash_part`].
 const PARTS: u64 = 64;
 
-/// A choice by its number, the same each time.
+/// Derives a deterministic pseudo-random choice from `number`.
 fn choice(number: u32) -> Choice {
     let chance: [u8; 32] = Sha256::digest(number.to_be_bytes()).into();
     let [what, a, b, c, long, time, asked, request, ..] = chance;
-    // Not too often what comes next of itself: there is not always anything.
+    // Rarely choose the normal next command, because there is not always one.
     let what = if long % 4 == 0 { what } else { 24 + what % 30 };
     let skip_ms = i64::from(time) * if long % 16 == 0 { 3_600_000 } else { 20 };
     Choice { what, picks: [a, b, c], skip_ms, request: (asked % 8 == 0).then_some(request % 4) }
 }
 
-/// A state on its way through a history, and all that servers must agree on since the last hash.
+/// A state during replay, with the replies and changes since the last hash.
 struct Replayed {
     state: State,
     replies: Sha256,
@@ -50,8 +49,8 @@ impl Replayed {
         self.changed.extend(applied.changes);
     }
 
-    /// The replies, what the commands changed as servers compare it, each part of the state
-    /// likewise, and the snapshot.
+    /// Hashes everything that replicas must agree on: the replies, the changed records, each part
+    /// of the state, and the snapshot.
     fn hash(&mut self) -> String {
         let (mut hash, changed) = (std::mem::take(&mut self.replies), std::mem::take(&mut self.changed));
         self.state.hash_changed(&changed, &mut hash);
@@ -61,11 +60,11 @@ impl Replayed {
     }
 }
 
-/// Plays another history, for a new version.
+/// Generates the history for a new state version.
 fn record(begin: &State) -> String {
     let mut world = World { state: begin.clone(), now_ms: begin.now_ms };
     let mut history = play(&mut world, &(0..COMMANDS).map(choice).collect::<Vec<_>>());
-    // Each command there is, if only to be refused.
+    // Include every command type, even if it is rejected.
     history.extend(samples::commands().into_iter().map(|(_, command)| (Stamp { now_ms: world.now_ms }, command)));
     let (mut replayed, mut text) = (Replayed::new(begin.clone()), String::new());
     for (number, (Stamp { now_ms }, command)) in history.into_iter().enumerate() {
@@ -79,19 +78,19 @@ fn record(begin: &State) -> String {
     text
 }
 
-/// Where it begins is the snapshot of the same version. A line is the time and a command, or `=`
-/// and the hash at that point.
+/// Returns the path of a version's history, which starts from that version's snapshot. Each line is
+/// a timestamp and a command, or `=` and the hash at that point.
 fn history_of(version: Version) -> PathBuf {
     golden(&format!("history-{version}.txt"))
 }
 
 #[test]
-fn what_was_in_a_log_still_leads_to_the_same_replies_states_and_hashes() {
+fn replayed_log_yields_same_replies_states_and_hashes() {
     for version in (FIRST.0..=newest().0).map(Version) {
         let begin = fs::read(snapshot_of(version)).expect("a golden file");
         let state = State::from_snapshot(&begin).expect("it decodes");
         let path = history_of(version);
-        // One that is there is never made anew: it would hide what it is to show.
+        // Never regenerate an existing history: that would hide the changes that it must detect.
         if is_blessed() && !path.exists() {
             fs::write(&path, record(&state)).expect("a golden file");
         }

@@ -1,4 +1,4 @@
-//! One of everything that is stored.
+//! Sample values of every stored type.
 
 mod certificates;
 mod importing;
@@ -67,7 +67,7 @@ fn members() -> Vec<EtcdMember> {
     vec![EtcdMember { id: "8e9e05c52164694d".into(), name: "cp1".into(), peer_urls, learner: true }]
 }
 
-/// Every command, and every shape of those that have several.
+/// Returns a sample of every command, including each of its shapes.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let mut all = clusters_and_tokens();
     all.extend(machines());
@@ -260,7 +260,7 @@ fn reports() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Every reply.
+/// Returns a sample of every reply.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     let enrolled = |it| Enrolled { node: "n1".into(), admitted: true, certificate: it, message: "admitted".into() };
     let requested = |certificate| ServerRequested { server: 2, admitted: true, certificate };
@@ -331,7 +331,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     all
 }
 
-/// A state with something in every record.
+/// Returns a state in which every kind of record is populated.
 pub(crate) fn rich() -> State {
     let mut world = World::busy();
     world.settle();

@@ -1,9 +1,9 @@
-//! Steps that fail on a machine that cannot be reset.
+//! Tests of steps that fail on a machine that cannot be reset.
 
 use super::*;
 
 #[test]
-fn a_failure_without_a_reset_keeps_the_finished_steps_and_ends_the_token() {
+fn failure_without_reset_keeps_finished_steps_and_revokes_token() {
     let (mut world, holder, _) = two_at_etcd();
     let token = world.node(&holder).bootstrap_token.clone().unwrap();
     world.report(&holder, failure("Timeout", false));

@@ -1,4 +1,4 @@
-//! Conditions that hold maintenance back, and the versions that API servers report.
+//! Tests of the health conditions and API server versions that block maintenance.
 
 use muster_cluster::condition::{
     ClusterCondition::{self, *},
@@ -38,7 +38,7 @@ impl Fleet {
 }
 
 #[test]
-fn each_false_or_unknown_control_plane_condition_holds_back_upgrades_and_drains() {
+fn unhealthy_control_plane_blocks_upgrades_and_drains() {
     let mut fleet = Fleet::new();
     fleet.observe(EtcdQuorum, False, &[]);
     fleet.world.done(upgrade(&[NEW]));
@@ -61,7 +61,7 @@ fn each_false_or_unknown_control_plane_condition_holds_back_upgrades_and_drains(
 }
 
 #[test]
-fn a_cluster_that_was_never_observed_is_not_drained() {
+fn unobserved_cluster_is_not_drained() {
     let mut fleet = Fleet::new();
     fleet.world.state.clusters.get_mut(&"c1".into()).unwrap().health = ClusterHealth::default();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
@@ -70,7 +70,7 @@ fn a_cluster_that_was_never_observed_is_not_drained() {
 }
 
 #[test]
-fn dns_holds_back_drains_but_not_the_upgrade_of_control_planes() {
+fn dns_failure_blocks_drains_but_not_control_plane_upgrade() {
     let mut fleet = Fleet::new();
     fleet.observe(DnsReady, False, &[]);
     fleet.world.done(upgrade(&[NEW]));
@@ -83,7 +83,7 @@ fn dns_holds_back_drains_but_not_the_upgrade_of_control_planes() {
 }
 
 #[test]
-fn the_node_that_a_condition_names_and_urgent_work_are_not_held_back() {
+fn unhealthy_node_and_urgent_work_are_not_blocked() {
     let mut fleet = Fleet::new();
     fleet.observe(ApiServersReady, False, &["cp2"]);
     fleet.observe(SchedulerReady, Unknown, &[]);
@@ -97,7 +97,7 @@ fn the_node_that_a_condition_names_and_urgent_work_are_not_held_back() {
 }
 
 #[test]
-fn a_failed_upgrade_of_a_control_plane_is_retried_in_the_outage_that_it_caused() {
+fn failed_control_plane_upgrade_is_retried_despite_outage() {
     for mut fleet in [Fleet::single(), Fleet::new()] {
         fleet.world.done(upgrade(&[NEW]));
         let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
@@ -113,7 +113,7 @@ fn a_failed_upgrade_of_a_control_plane_is_retried_in_the_outage_that_it_caused()
 }
 
 #[test]
-fn a_single_control_plane_completes_its_turn_although_its_own_drain_stops_dns() {
+fn single_control_plane_completes_although_drain_stops_dns() {
     let mut fleet = Fleet::single();
     fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(1), JobKind::UpgradeKubelet);
@@ -130,7 +130,8 @@ fn a_single_control_plane_completes_its_turn_although_its_own_drain_stops_dns() 
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.step(&id(1))), (vec![id(1)], Some(Step::Held)));
 }
 
-/// Returns a fleet whose control planes were upgraded, and whose API servers have not reported that.
+/// Returns a fleet whose control planes are upgraded but whose API servers have not yet reported
+/// the new version.
 fn at_settings() -> Fleet {
     let mut fleet = Fleet { reports_versions: false, ..Fleet::new() };
     fleet.world.done(upgrade(&[NEW]));
@@ -140,7 +141,7 @@ fn at_settings() -> Fleet {
 }
 
 #[test]
-fn no_kubelet_is_upgraded_until_every_api_server_reports_the_new_version() {
+fn kubelet_upgrade_waits_for_all_api_server_versions() {
     let mut fleet = at_settings();
     [1, 2].into_iter().for_each(|machine| fleet.api_server_reports(&id(machine), NEW));
     for version in ["", OLD] {
@@ -153,7 +154,7 @@ fn no_kubelet_is_upgraded_until_every_api_server_reports_the_new_version() {
 }
 
 #[test]
-fn an_old_control_plane_that_joins_during_the_settings_stage_is_upgraded_before_the_kubelets() {
+fn late_joining_control_plane_is_upgraded_before_kubelets() {
     let mut fleet = at_settings();
     let late = fleet.world.control_plane(7, "cp4");
     fleet.says(&late, OLD, |_| {});

@@ -1,7 +1,7 @@
-//! Random histories of the pure planner. Machines fail, leave and join, Pods refuse to go, and
-//! operators interfere. Then all of that is mended, and the work must end.
+//! Randomized tests of the maintenance planner. Machines fail, disconnect and join, evictions are
+//! blocked, and users intervene. Then all faults are cleared, and maintenance must finish.
 //!
-//! `MAINTENANCE_HISTORIES=100000` plays that many.
+//! Set `MAINTENANCE_HISTORIES=100000` to change the number of histories.
 
 use muster_state::{
     maintenance::{Etcd, Machine, Move, Needs, Plan, View, Wait, plan},
@@ -11,22 +11,22 @@ use muster_state::{
     },
 };
 
-/// Steps with faults, and the most steps that the rest may take without any.
+/// Number of steps with faults, and maximum number of fault-free steps to finish afterwards.
 const STEPS: (u32, u32) = (60, 600);
 
-/// A cluster, and what its planner does not see.
+/// A simulated cluster: the planner's view plus the state hidden from the planner.
 #[derive(Default)]
 struct History {
     chance: u64,
     view: View,
-    /// What the members of etcd would answer.
+    /// The actual state of etcd, which a survey would report.
     etcd: Etcd,
-    /// A control plane joins or is renewed.
+    /// Whether a control plane join or certificate renewal is in progress.
     has_other_work: bool,
-    /// Machines with a Pod that can't leave, and those that an operator has drained, as bits.
+    /// Bit sets of the machines with an unevictable Pod, and (`stays`) of those drained by a user.
     blocked: u32,
     stays: u32,
-    /// The machines that an unhealthy control plane condition names, as bits; `None` while healthy.
+    /// Bit set of the machines named by an unhealthy control plane condition; `None` while healthy.
     unhealthy: Option<u32>,
     is_dns_down: bool,
     versions_left: u32,
@@ -58,7 +58,7 @@ impl History {
         new
     }
 
-    /// SplitMix64.
+    /// Returns a pseudo-random number below `end` (SplitMix64).
     fn below(&mut self, end: u32) -> u32 {
         self.chance = self.chance.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.chance ^ (self.chance >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -69,7 +69,7 @@ impl History {
         self.below(many) == 0
     }
 
-    /// Whether something that takes time ends in this step.
+    /// Decides randomly whether a long-running operation finishes in this step.
     fn ends(&mut self) -> bool {
         self.is_calm || !self.is_one_in(4)
     }
@@ -99,7 +99,7 @@ impl History {
         self.view.machines.iter().filter(|it| it.pool == pool).filter(is_down).count() as u32
     }
 
-    /// One thing goes wrong, or is mended, or is asked for.
+    /// Applies one random fault, repair or user request.
     fn disturb(&mut self) {
         let at = self.below(self.view.machines.len() as u32) as usize;
         let (what, now, is_rare) = (self.below(24), self.is_one_in(6), self.is_one_in(3));
@@ -120,7 +120,7 @@ impl History {
             }
             10 if is_rare && has_room => self.add(usize::from(!now || is_any_stopped)),
             11 => self.view.knows_who_is_down = false,
-            // A lock, or a permit that an operator has freed.
+            // The node was locked, or a user freed its permit.
             12 if !machine.able => machine.job = None,
             20 => machine.drained_long_ago = true,
             21 => self.unhealthy = is_rare.then_some(u32::from(machine.control_plane) << at),
@@ -157,7 +157,7 @@ impl History {
         plan(&self.view)
     }
 
-    /// What must hold before a machine gets a job.
+    /// Asserts the invariants that must hold before a machine gets a job.
     fn check_job(&self, at: usize, kind: JobKind) {
         let (view, machine) = (&self.view, &self.view.machines[at]);
         assert!(machine.able && machine.job.is_none() && !machine.failed, "{kind} for one that can't do it");
@@ -265,7 +265,8 @@ impl History {
         }
     }
 
-    /// Plans, makes the moves, and lets agents answer. False if nothing is left to do.
+    /// Plans, applies the moves and simulates the agents' reports. Returns false if no work is
+    /// left.
     fn step(&mut self) -> bool {
         let plan = self.plan();
         let has_work = |it: &Machine| is_in_turn(it) || it.asked.is_some() || (it.wants_reboot && it.turn.is_none());
@@ -295,7 +296,7 @@ impl History {
     }
 
     fn play(&mut self) {
-        // Each stage gets its share of the faults.
+        // Run a random number of fault-free steps first, so that faults hit every stage.
         self.is_calm = true;
         (0..self.below(30)).for_each(|_| _ = self.step());
         self.is_calm = false;
@@ -315,9 +316,10 @@ impl History {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "how long the test runs")]
-fn one_control_plane_at_a_time_never_more_down_than_the_budget_and_always_an_end_or_a_reason() {
+fn random_histories_respect_disruption_limits_and_terminate() {
     let histories = std::env::var("MAINTENANCE_HISTORIES").map_or(3_000, |count| count.parse().expect("a number"));
-    // In that one a turn began in the plan that ended an upgrade, beside a skipped machine.
+    // Regression seed: a turn started in the same plan that ended an upgrade, while a machine was
+    // skipped.
     for seed in (0..histories).chain([10_941]) {
         let mut history = History::new(seed);
         let played = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| history.play()));

@@ -1,4 +1,4 @@
-//! Drains and reboots, and machines without a disk.
+//! Tests of drains and reboots, including diskless machines.
 
 use muster_cluster::{drain::REBOOT_REQUIRED, facts::Finding, words::Reboot};
 use muster_state::{
@@ -11,7 +11,7 @@ use muster_state::{
 use super::*;
 
 #[test]
-fn a_drained_machine_counts_against_the_budget_and_stays_drained_over_its_reboot() {
+fn drained_node_uses_budget_and_stays_drained_after_reboot() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
@@ -25,7 +25,7 @@ fn a_drained_machine_counts_against_the_budget_and_stays_drained_over_its_reboot
 }
 
 #[test]
-fn a_round_moves_only_the_machines_that_were_in_it() {
+fn drain_round_affects_only_its_own_nodes() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
@@ -40,7 +40,7 @@ fn a_round_moves_only_the_machines_that_were_in_it() {
 }
 
 #[test]
-fn a_failed_round_or_survey_is_no_evidence_and_is_retried_after_a_backoff() {
+fn failed_drain_round_or_survey_is_retried_with_backoff() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.begin_turn(&id(4));
@@ -56,7 +56,7 @@ fn a_failed_round_or_survey_is_no_evidence_and_is_retried_after_a_backoff() {
 }
 
 #[test]
-fn a_round_that_started_before_a_drain_is_no_evidence_that_the_node_is_empty() {
+fn stale_drain_round_does_not_mark_node_drained() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.begin_turn(&id(4));
@@ -72,7 +72,7 @@ fn a_round_that_started_before_a_drain_is_no_evidence_that_the_node_is_empty() {
 }
 
 #[test]
-fn a_round_that_started_before_a_reboot_ended_is_no_evidence_that_the_node_is_ready() {
+fn stale_drain_round_does_not_mark_rebooted_node_ready() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     let job = fleet.run_to(&id(4), JobKind::Reboot);
@@ -87,7 +87,7 @@ fn a_round_that_started_before_a_reboot_ended_is_no_evidence_that_the_node_is_re
 }
 
 #[test]
-fn the_next_control_plane_reboots_and_etcd_is_joined_only_when_all_members_answer_again() {
+fn next_reboot_and_etcd_join_wait_for_all_etcd_members() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { nodes: [id(1), id(2)].into(), now: true, ..ask(NodeAction::Reboot, &id(1)) });
     fleet.etcd[0] = "";
@@ -100,7 +100,7 @@ fn the_next_control_plane_reboots_and_etcd_is_joined_only_when_all_members_answe
 }
 
 #[test]
-fn a_machine_that_still_wants_a_reboot_after_one_gets_the_next_only_after_twelve_hours() {
+fn required_reboot_repeats_at_most_every_12_hours() {
     let mut fleet = Fleet::new();
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
     fleet.says(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
@@ -115,7 +115,7 @@ fn a_machine_that_still_wants_a_reboot_after_one_gets_the_next_only_after_twelve
 }
 
 #[test]
-fn a_diskless_machine_takes_only_the_last_version_and_an_old_image_stops_it_without_a_loop() {
+fn diskless_node_reboots_once_and_fails_on_old_image() {
     let mut fleet = Fleet::new();
     fleet.says(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
@@ -134,7 +134,7 @@ fn a_diskless_machine_takes_only_the_last_version_and_an_old_image_stops_it_with
 }
 
 #[test]
-fn a_diskless_machine_that_comes_back_under_a_new_record_is_not_rebooted_twice_and_is_uncordoned() {
+fn reenrolled_diskless_node_is_uncordoned_without_second_reboot() {
     let mut fleet = Fleet::new();
     fleet.says(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
@@ -146,13 +146,13 @@ fn a_diskless_machine_that_comes_back_under_a_new_record_is_not_rebooted_twice_a
     fleet.world.settle();
     fleet.says(&back, OLD, |hello| (hello.boot_id, hello.facts.ephemeral_state) = ("boot-2".into(), true));
     fleet.run();
-    // With the boot id of before, its agent only reports that it has rebooted.
+    // Given the previous boot ID, the agent only reports that it has already rebooted.
     assert_eq!(fleet.done, [(back.clone(), JobKind::Reboot, "boot-1".to_owned())]);
     assert!(fleet.step(&back).is_none() && fleet.world.node(&back).maintenance.last.is_some());
 }
 
 #[test]
-fn no_control_plane_reboots_beside_a_dead_member_of_etcd_though_that_has_no_record() {
+fn dead_etcd_member_without_record_blocks_control_plane_reboot() {
     let mut fleet = Fleet::new();
     fleet.world.done(RemoveNode { node: id(1), reason: String::new(), force: false });
     fleet.etcd[0] = "";
@@ -167,7 +167,7 @@ fn no_control_plane_reboots_beside_a_dead_member_of_etcd_though_that_has_no_reco
 }
 
 #[test]
-fn a_control_plane_whose_reboot_has_failed_does_not_wait_for_a_join_that_waits_for_it() {
+fn reboot_retry_does_not_deadlock_with_control_plane_join() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(1)));
     let job = fleet.run_to(&id(1), JobKind::Reboot);
@@ -179,7 +179,7 @@ fn a_control_plane_whose_reboot_has_failed_does_not_wait_for_a_join_that_waits_f
 }
 
 #[test]
-fn reboot_completes_under_a_foreign_cordon_which_then_counts_against_the_budget() {
+fn foreign_cordon_allows_reboot_and_counts_against_budget() {
     for cordon_before_drain in [true, false] {
         let mut fleet = Fleet::new();
         let name = fleet.world.node(&id(4)).label();
@@ -197,7 +197,7 @@ fn reboot_completes_under_a_foreign_cordon_which_then_counts_against_the_budget(
 }
 
 #[test]
-fn reboot_does_not_complete_while_a_node_that_was_not_ready_stays_not_ready() {
+fn reboot_does_not_complete_while_node_stays_not_ready() {
     let mut fleet = Fleet::new();
     fleet.not_ready = vec![fleet.world.node(&id(4)).label()];
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
@@ -206,7 +206,7 @@ fn reboot_does_not_complete_while_a_node_that_was_not_ready_stays_not_ready() {
 }
 
 #[test]
-fn a_machine_whose_node_is_not_ready_after_its_reboot_stays_cordoned() {
+fn node_not_ready_after_reboot_stays_cordoned() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.run_to(&id(4), JobKind::Reboot);
@@ -220,7 +220,7 @@ fn a_machine_whose_node_is_not_ready_after_its_reboot_stays_cordoned() {
 }
 
 #[test]
-fn a_worker_that_died_in_its_reboot_can_be_skipped_and_a_required_reboot_can_be_taken_back() {
+fn dead_worker_can_be_skipped_and_required_reboot_cancelled() {
     let mut fleet = Fleet::new();
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
@@ -238,7 +238,7 @@ fn a_worker_that_died_in_its_reboot_can_be_skipped_and_a_required_reboot_can_be_
 }
 
 #[test]
-fn a_machine_that_was_drained_long_ago_is_drained_again_before_its_job() {
+fn stale_drain_is_repeated_before_job() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
     fleet.begin_turn(&id(4));
@@ -250,7 +250,7 @@ fn a_machine_that_was_drained_long_ago_is_drained_again_before_its_job() {
 }
 
 #[test]
-fn no_turn_of_a_backup_goes_on_after_a_restore() {
+fn restore_from_backup_pauses_running_maintenance() {
     let mut fleet = Fleet::new();
     fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(1), JobKind::UpgradeKubelet);
@@ -260,7 +260,8 @@ fn no_turn_of_a_backup_goes_on_after_a_restore() {
     assert!(fleet.cluster().maintenance.paused);
 }
 
-/// Machine 9, which has a TPM and no disk, after a boot with these new keys.
+/// Returns the enrolment of machine 9 (diskless, with a TPM) after a boot, with new keys derived
+/// from `keys`.
 fn boot(keys: u8) -> Enrol {
     let lasting_key = Some(ProvedKey { key: world::digest(200), in_firmware: false });
     Enrol { facts: Facts { ephemeral_state: true, ..world::facts(9) }, lasting_key, ..world::enrol(keys, None) }
@@ -282,7 +283,7 @@ fn boots_again(fleet: &mut Fleet, worker: &NodeId) {
 }
 
 #[test]
-fn a_worker_that_comes_back_by_its_lasting_key_reboots_once_and_is_uncordoned_when_it_is_ready() {
+fn worker_with_device_key_reboots_once_and_is_uncordoned() {
     let (mut fleet, worker) = with_lasting_key();
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&worker, JobKind::Reboot);
@@ -291,7 +292,7 @@ fn a_worker_that_comes_back_by_its_lasting_key_reboots_once_and_is_uncordoned_wh
     assert_eq!(fleet.step(&worker), Some(Step::Working));
     fleet.says(&worker, NEW, |hello| hello.boot_id = "boot-2".into());
     fleet.world.advance_to(&worker, JobKind::WaitReady);
-    // Its agent finds another boot id than the job's, and only reports.
+    // The agent's boot ID differs from the job's, so it only reports completion.
     assert_eq!(fleet.world.node(&worker).maintenance_job().map(|it| &it.input), Some(&job.input));
     fleet.run();
     assert_eq!(fleet.step(&worker), Some(Step::Returning), "it is not Ready yet");
@@ -302,7 +303,7 @@ fn a_worker_that_comes_back_by_its_lasting_key_reboots_once_and_is_uncordoned_wh
 }
 
 #[test]
-fn a_worker_that_is_coming_back_by_itself_counts_as_down_and_is_not_forgotten() {
+fn rejoining_worker_counts_as_down_and_is_awaited() {
     let (mut fleet, worker) = with_lasting_key();
     boots_again(&mut fleet, &worker);
     fleet.world.done(upgrade(&[NEW]));

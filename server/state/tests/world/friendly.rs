@@ -1,5 +1,5 @@
-//! A conductor, agents and an operator that all do what is next: takes a state forward, and shows
-//! that it can go forward.
+//! A simulated controller, agents and administrator that always take the next expected action.
+//! Tests use them to advance a state and to check that progress is possible.
 
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, JobId, NodeId, State, TokenId,
@@ -15,7 +15,7 @@ use muster_state::{
 
 use super::{World, hello, secret, servers};
 
-/// The next command for each node, task and token that can move.
+/// Returns the next command for each node, task and token that can make progress.
 pub(crate) fn next(state: &State) -> Vec<Command> {
     let nodes = state.nodes.values().filter_map(|node| next_for(state, node));
     let jobs = state.nodes.values().flat_map(|node| node.open_jobs().filter(move |job| state.is_due(node, job)));
@@ -35,7 +35,7 @@ pub(crate) fn member(name: &str, learner: bool) -> EtcdMember {
     EtcdMember { id: format!("id-{name}"), name: name.into(), peer_urls: Vec::new(), learner }
 }
 
-/// What is next for one node.
+/// Returns the next command for one node.
 pub(crate) fn next_for(state: &State, node: &Node) -> Option<Command> {
     let id = node.id.clone();
     let place = node.placement().filter(|_| node.is_proven())?;
@@ -95,10 +95,11 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
 }
 
 fn mint(state: &State, node: &Node, place: &Placement) -> Command {
-    // One that was never there, as if it were minted at random: not every change is an event.
+    // Find an unused ID. The event counter alone is not unique, because not every change emits an
+    // event.
     let mut fresh = (state.last_event..).map(|number| TokenId(format!("b{}-{number}", node.id)));
     let id = fresh.find(|id| !state.bootstrap_tokens.contains_key(id)).unwrap_or_else(|| "none".into());
-    // Under the data key of now: the first one may have ended.
+    // Seal with the current data key, because the first epoch may have ended.
     let newest = state.fleet.as_ref().and_then(|fleet| fleet.epochs.keys().next_back().copied());
     let mut sealed = secret(8);
     sealed.sealed.epoch = newest.unwrap_or(sealed.sealed.epoch);
@@ -168,8 +169,8 @@ pub(crate) fn api_work(state: &State, cluster: &ClusterId) -> Vec<Command> {
 }
 
 impl World {
-    /// Everybody does what is next until nothing moves any more. An operator frees a permit of
-    /// which no evidence can come because no control plane is left.
+    /// Applies the next commands until the state stops changing. Force-releases an etcd permit that
+    /// is stuck because no control plane is left.
     #[track_caller]
     pub(crate) fn settle(&mut self) {
         for _ in 0..400 {
@@ -179,7 +180,7 @@ impl World {
             }
             let before = self.state.clone();
             for command in moves {
-                // One may make another needless; that is no harm.
+                // Ignore refusals: an earlier command may have made this one obsolete.
                 let _ = self.command(CommandEnvelope { request: None, command });
             }
             self.now_ms += 1_000;
@@ -212,19 +213,19 @@ impl World {
         })
     }
 
-    /// The task or order with that number.
+    /// Returns the job with the given number.
     #[track_caller]
     pub(crate) fn job(&self, number: u64) -> &Job {
         self.state.job(&JobId::numbered(number)).expect("a job")
     }
 
-    /// Takes one node forward until it is Ready.
+    /// Returns the node with the given ID.
     #[track_caller]
     pub(crate) fn node(&self, id: &NodeId) -> &Node {
         &self.state.nodes[id]
     }
 
-    /// Applies what is next for a node until its current step is this one and may run.
+    /// Advances a node until `step` is its current step and may run.
     #[track_caller]
     pub(crate) fn advance_to(&mut self, id: &NodeId, step: JobKind) {
         for _ in 0..100 {
@@ -245,7 +246,7 @@ impl World {
         panic!("{id} never comes to {}", step.step_id());
     }
 
-    /// Reports the end of a node's current step.
+    /// Reports `outcome` for a node's current step.
     pub(crate) fn report(&mut self, id: &NodeId, outcome: JobOutcome) {
         let node = self.node(id);
         let step = node.current_step().expect("a current step").kind;
@@ -254,17 +255,17 @@ impl World {
     }
 }
 
-/// A failure as an agent reports it.
+/// Returns a failed outcome. `clean` means that the machine was reset.
 pub(crate) fn failure(cause: &str, clean: bool) -> JobOutcome {
     JobOutcome::Failed { cause: cause.into(), message: "it did not work".into(), clean }
 }
 
-/// A success as an agent reports it.
+/// Returns a successful outcome, with etcd's member list if given.
 pub(crate) fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
     JobOutcome::Succeeded { members, observation: None, summary: String::new() }
 }
 
-/// A failure that has changed nothing.
+/// Returns a failed outcome that left the machine unchanged.
 pub(crate) fn failed(message: &str) -> JobOutcome {
     JobOutcome::Failed { cause: "Unknown".into(), message: message.into(), clean: true }
 }

@@ -1,4 +1,4 @@
-//! What holds after every command, whatever the command was.
+//! Invariants that are checked after every command.
 
 mod etcd;
 mod servers;
@@ -10,7 +10,7 @@ use muster_state::{
     record::{Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role, Standing},
 };
 
-/// Applies a command and checks all that must hold between the state before and the state after.
+/// Applies a command and checks all state and transition invariants.
 #[track_caller]
 pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
     let before = state.clone();
@@ -29,8 +29,8 @@ pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEn
     applied
 }
 
-/// The state without what a refusal may change: the time, the stored replies, and what is known of
-/// its size.
+/// Returns the state as JSON without the fields that a rejected command may change: the time, the
+/// stored replies and the size estimate.
 fn traceless(state: &State) -> serde_json::Value {
     let mut value = serde_json::to_value(state).expect("a state is JSON");
     let fields = value.as_object_mut().expect("an object");
@@ -40,7 +40,7 @@ fn traceless(state: &State) -> serde_json::Value {
     value
 }
 
-/// All that must hold of one state.
+/// Checks the invariants of a single state.
 #[track_caller]
 pub(crate) fn check(state: &State) {
     check_keys_and_names(state);
@@ -97,7 +97,8 @@ fn check_jobs(state: &State) {
 fn check_keys_and_names(state: &State) {
     let mut keys: BTreeSet<Digest> = BTreeSet::new();
     let mut names: BTreeSet<(&str, &NodeName)> = BTreeSet::new();
-    // What a backup knew of keys is only remembered; the machine may come with one of them.
+    // Skip restored nodes that are not re-approved yet: a pending machine may legitimately have the
+    // same key.
     for node in state.nodes.values().filter(|node| node.is_proven()) {
         let identity = &node.identity;
         let next = identity.next.as_ref().map(|next| next.key);
@@ -136,7 +137,7 @@ fn check_tokens(state: &State) {
     }
 }
 
-/// Nothing belongs to a cluster that is gone, but for enrolment tokens that are no longer good.
+/// Checks that nothing refers to a deleted cluster, except revoked enrolment tokens.
 fn check_clusters(state: &State) {
     let places = state.nodes.values().filter_map(|node| match &node.standing {
         Standing::Admitted(place) => Some(&place.cluster),
@@ -166,7 +167,7 @@ fn check_bounds(state: &State) {
     }
 }
 
-/// What a node's instruction is made of.
+/// Returns the data from which a node's instruction is built.
 fn told(state: &State, node: &Node) -> impl PartialEq + use<> {
     let open = |step: &Job| step.state != JobState::Done && state.may_run(node, step.kind);
     let steps: Vec<_> = node.steps.iter().map(|step| (step.kind, step.state, open(step))).collect();
@@ -210,7 +211,7 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &Com
     assert!(!changes.is_empty() || records(before) == records(after), "{envelope:?} changed records and nobody wakes");
 }
 
-/// A permit moves only for a reason that the design names; every other command is none.
+/// Checks that a permit changes its holder only for an allowed reason.
 fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
     for (id, cluster) in &after.clusters {
         let Some(was) = before.clusters.get(id) else { continue };
@@ -224,7 +225,7 @@ fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
             assert_eq!(new.holder, None, "permit {kind} went from one holder to another in one step");
             let has_reason = match &envelope.command {
                 Command::Report(report) => report.node == holder && before.job(&report.job).is_none(),
-                // Of an etcd member something may be left, unless etcd is outside of the cluster.
+                // An etcd member may remain after the node is gone, unless etcd is external.
                 Command::RemoveNode(_) | Command::ApproveNode(_) => {
                     kind == PermitKind::Init || was.spec.has_external_etcd()
                 }
@@ -237,13 +238,15 @@ fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
     }
 }
 
-/// The same machine under the id of its new enrolment.
+/// Returns whether the new permit holder is the same machine, re-approved under a new ID after a
+/// restore.
 fn came_back(before: &State, old: &NodeId, new: Option<&NodeId>, envelope: &CommandEnvelope) -> bool {
     let approved = matches!(&envelope.command, Command::ApproveNode(approval) if Some(&approval.node) == new);
     approved && before.nodes.get(old).is_some_and(|node| !node.is_proven())
 }
 
-/// Role, pool and name freeze at admission.
+/// Checks that role, pool and name never change after admission, and that a joined node stays
+/// joined.
 fn check_placements(before: &State, after: &State) {
     for (id, node) in &after.nodes {
         let Some(was) = before.nodes.get(id) else { continue };

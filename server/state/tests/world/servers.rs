@@ -1,4 +1,4 @@
-//! Muster's own servers in the small fleet. The keys of server `n` are numbered `100 + n`.
+//! Test helpers for Muster's own servers. The keys of server `n` are numbered `100 + n`.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +53,7 @@ pub(crate) fn record_server(server: u8) -> RecordServer {
 }
 
 impl World {
-    /// A server that asks with a token of its own; its number must be the next.
+    /// Adds a pending server with its own token. `server` must be the next server ID.
     #[track_caller]
     pub(crate) fn applicant(&mut self, server: u8) -> u64 {
         let token = format!("s{server}");
@@ -63,7 +63,7 @@ impl World {
         requested.server
     }
 
-    /// The same, approved, with its certificate, and started.
+    /// Adds an approved, started learner with a certificate.
     #[track_caller]
     pub(crate) fn learner(&mut self, server: u8) -> u64 {
         let id = self.applicant(server);
@@ -74,7 +74,7 @@ impl World {
         id
     }
 
-    /// The same, promoted, with the data keys of all epochs.
+    /// Adds a voter that holds the data keys of all epochs.
     #[track_caller]
     pub(crate) fn voter(&mut self, server: u8) -> u64 {
         let id = self.learner(server);
@@ -102,7 +102,7 @@ pub(crate) fn compare(server: u64, index: u64, digest: u8) -> CompareState {
     CompareState { server, index, seen: super::digest(digest) }
 }
 
-/// Some secrets of older epochs, sealed with the present data key.
+/// Returns a command that reseals some secrets of older epochs with the current data key.
 pub(crate) fn reseal(state: &State, by: u8) -> ResealSecrets {
     let epoch = state.fleet.as_ref().map_or(1, |fleet| fleet.epoch);
     let old = state.secrets().filter(|(_, secret)| secret.sealed.epoch != epoch);
@@ -120,8 +120,8 @@ pub(crate) fn next_epoch(state: &State) -> StartEpoch {
     StartEpoch { epoch, keys }
 }
 
-/// What is next for the servers: the leader hands keys over and starts epochs, an approved server
-/// gets its certificate.
+/// Returns the next server management commands: approvals, certificates, data key handovers and new
+/// epochs.
 pub(super) fn next(state: &State) -> Vec<Command> {
     let founder = state.servers.is_empty().then(|| record_server(1).into());
     let epoch = (state.is_epoch_due() && !state.epoch_holders().is_empty()).then(|| next_epoch(state).into());
@@ -143,7 +143,7 @@ fn next_for(state: &State, server: &ServerRecord) -> Option<Command> {
 }
 
 impl World {
-    /// A command on servers that may be refused.
+    /// Applies a command and returns whether it succeeded.
     pub(crate) fn tried(&mut self, command: impl Into<Command>) -> bool {
         self.command(CommandEnvelope { request: None, command: command.into() }).reply.is_ok()
     }

@@ -1,4 +1,4 @@
-//! A backend in memory that tells what was asked of it and what a power cut would leave: for tests.
+//! An in-memory backend for tests. It records its operations and simulates power failures.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use super::{Backend, Batch, Visit};
 use crate::Error;
 
-/// What happened, in order.
+/// A recorded operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
     Write,
     Sync,
-    /// Put in by the test itself when it is told that its write is durable.
+    /// Recorded by the test when its write is acknowledged as durable.
     Acknowledge,
 }
 
@@ -28,13 +28,13 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// What is there after a power cut: only what was synchronised.
+    /// Returns the state after a power failure, which contains only synced writes.
     pub fn after_power_cut(&self) -> Self {
         let disk = locked(&self.disk).clone();
         Self { written: disk.clone(), disk: Arc::new(Mutex::new(disk)), ..Self::default() }
     }
 
-    /// A second view of the same disk and events.
+    /// Returns a handle that shares the same disk and events.
     pub fn watcher(&self) -> Self {
         self.clone()
     }
@@ -47,12 +47,12 @@ impl Memory {
         locked(&self.events).push(event);
     }
 
-    /// While true, a sync that has begun does not end.
+    /// Blocks syncs while `hold` is true.
     pub fn hold_syncs(&self, hold: bool) {
         self.slow.store(hold, Ordering::Release);
     }
 
-    /// All pairs, for a test to damage.
+    /// Returns the stored pairs, so that a test can corrupt them.
     pub fn pairs_mut(&mut self) -> &mut Pairs {
         &mut self.written
     }

@@ -1,4 +1,4 @@
-//! What a backend on disk must do.
+//! Conformance tests for the on-disk backend.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::segments::Segments;
 
 type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// Longest value that the tests write, in bytes.
+/// The longest value that the tests write, in bytes.
 const VALUE_BYTES_MAX: usize = 4 * 1024;
 
 fn open(home: &TempDir) -> Segments {
@@ -41,7 +41,7 @@ fn all(backend: &Segments) -> Pairs {
 }
 
 #[test]
-fn a_write_is_seen_at_once_and_durable_after_a_sync() {
+fn write_is_visible_immediately_and_durable_after_sync() {
     let home = tempfile::tempdir().unwrap();
     let mut backend = open(&home);
     backend.write(&put([(1, b"one".to_vec()), (2, b"two".to_vec())])).unwrap();
@@ -59,7 +59,7 @@ fn a_write_is_seen_at_once_and_durable_after_a_sync() {
 }
 
 #[test]
-fn closing_makes_durable_what_was_only_written() {
+fn close_syncs_pending_writes() {
     let home = tempfile::tempdir().unwrap();
     let mut backend = open(&home);
     backend.write(&put([(1, b"one".to_vec())])).unwrap();
@@ -69,7 +69,7 @@ fn closing_makes_durable_what_was_only_written() {
 }
 
 #[test]
-fn nothing_is_carried_out_after_closing() {
+fn operations_fail_after_close() {
     let home = tempfile::tempdir().unwrap();
     let mut backend = open(&home);
     backend.close().unwrap();
@@ -78,7 +78,7 @@ fn nothing_is_carried_out_after_closing() {
 }
 
 #[test]
-fn a_scan_visits_its_range_in_order_and_stops_when_told_to() {
+fn scan_is_ordered_and_stops_on_error() {
     let home = tempfile::tempdir().unwrap();
     let mut backend = open(&home);
     backend.write(&put((0..300).rev().map(|number| (number, vec![7; 100])))).unwrap();
@@ -103,7 +103,7 @@ fn a_scan_visits_its_range_in_order_and_stops_when_told_to() {
 }
 
 #[test]
-fn a_history_of_writes_ends_as_it_would_in_memory() {
+fn random_writes_match_in_memory_model() {
     let home = tempfile::tempdir().unwrap();
     let mut expected = Pairs::new();
     let mut backend = open(&home);
@@ -139,7 +139,7 @@ fn a_history_of_writes_ends_as_it_would_in_memory() {
 }
 
 #[test]
-fn files_that_are_open_are_not_opened_a_second_time() {
+fn second_open_fails_while_locked() {
     let home = tempfile::tempdir().unwrap();
     let _first = open(&home);
     assert!(Segments::open(home.path()).is_err());

@@ -3,7 +3,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use super::*;
 
-/// What a bad disk may give back.
+/// Corrupt contents that are not valid UTF-8.
 const NO_TEXT: &[u8] = b"muster \xff\xfe 3\n";
 
 fn make(path: &Path) -> Result<(), Error> {
@@ -15,7 +15,7 @@ fn unwanted(_: &Path) -> Result<(), Error> {
 }
 
 #[test]
-fn a_second_server_is_told_who_owns_the_directory() {
+fn lock_error_names_directory_and_owner() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("data");
     let _first = DataDirectory::open(&path).unwrap();
@@ -25,14 +25,14 @@ fn a_second_server_is_told_who_owns_the_directory() {
 }
 
 #[test]
-fn the_directory_is_free_again_once_its_owner_is_gone() {
+fn lock_is_released_on_drop() {
     let home = tempfile::tempdir().unwrap();
     drop(DataDirectory::open(home.path()).unwrap());
     DataDirectory::open(home.path()).unwrap();
 }
 
 #[test]
-fn what_is_made_is_closed_to_others() {
+fn created_files_are_private() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("data");
     let directory = DataDirectory::open(&path).unwrap();
@@ -44,7 +44,7 @@ fn what_is_made_is_closed_to_others() {
 }
 
 #[test]
-fn a_log_is_made_once() {
+fn log_is_created_only_once() {
     let home = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -53,7 +53,7 @@ fn a_log_is_made_once() {
 }
 
 #[test]
-fn a_creation_that_was_cut_short_starts_over() {
+fn interrupted_creation_restarts() {
     let home = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();
     fs::create_dir(home.path().join("log.new")).unwrap();
@@ -63,7 +63,7 @@ fn a_creation_that_was_cut_short_starts_over() {
 }
 
 #[test]
-fn a_creation_that_died_after_the_marker_is_completed() {
+fn creation_interrupted_after_marker_is_completed() {
     let home = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -73,7 +73,7 @@ fn a_creation_that_died_after_the_marker_is_completed() {
 }
 
 #[test]
-fn a_log_whose_marker_is_lost_is_refused_and_left_alone() {
+fn log_without_marker_is_rejected_and_preserved() {
     let home = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -84,7 +84,7 @@ fn a_log_whose_marker_is_lost_is_refused_and_left_alone() {
 }
 
 #[test]
-fn a_marker_that_says_nothing_or_of_another_layout_is_refused() {
+fn malformed_or_unsupported_marker_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();
     let cases: [(&[u8], &str); _] = [
@@ -103,7 +103,7 @@ fn a_marker_that_says_nothing_or_of_another_layout_is_refused() {
 }
 
 #[test]
-fn a_pre_release_directory_is_refused_with_advice_and_not_changed() {
+fn pre_release_directory_is_rejected_and_preserved() {
     let home = tempfile::tempdir().unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();
     let log = directory.log(make).unwrap();
@@ -115,14 +115,14 @@ fn a_pre_release_directory_is_refused_with_advice_and_not_changed() {
 }
 
 #[test]
-fn the_stored_bytes_of_the_marker_never_change() {
+fn marker_format_is_stable() {
     let home = tempfile::tempdir().unwrap();
     DataDirectory::open(home.path()).unwrap().log(make).unwrap();
     assert_eq!(fs::read_to_string(home.path().join(MARKER)).unwrap(), "muster data 6\n");
 }
 
 #[test]
-fn starts_are_counted_and_no_number_comes_twice() {
+fn generation_is_strictly_increasing() {
     let home = tempfile::tempdir().unwrap();
     let count = |at_least| DataDirectory::open(home.path()).unwrap().next_generation(at_least);
     assert_eq!((count(0).unwrap(), count(0).unwrap(), count(7).unwrap(), count(2).unwrap()), (1, 2, 7, 8));
@@ -136,7 +136,7 @@ fn starts_are_counted_and_no_number_comes_twice() {
 
 #[test]
 #[ignore = "e2e: needs root"]
-fn what_root_makes_in_another_users_directory_belongs_to_that_user() {
+fn files_created_by_root_inherit_directory_owner() {
     const NOBODY: u32 = 65_534;
     let home = tempfile::tempdir().unwrap();
     std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();

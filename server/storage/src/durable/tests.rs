@@ -13,7 +13,7 @@ fn mk_record(index: u64) -> Record {
     Record { index, payload: format!("record {index}").into_bytes() }
 }
 
-/// An acknowledgement is honest if a sync lies between it and the last write before it.
+/// Returns the index of the first acknowledgement that follows a write without a sync in between.
 fn first_dishonest(events: &[Event]) -> Option<usize> {
     let mut durable = true;
     for (at, event) in events.iter().enumerate() {
@@ -39,7 +39,7 @@ async fn append(store: &Store, watcher: &Memory, index: u64) -> oneshot::Receive
 }
 
 #[test]
-fn the_judge_of_acknowledgements_knows_a_dishonest_one() {
+fn checker_detects_acknowledgement_before_sync() {
     use Event::{Acknowledge, Sync, Write};
     assert_eq!(first_dishonest(&[Write, Sync, Acknowledge, Acknowledge]), None);
     assert_eq!(first_dishonest(&[Write, Acknowledge, Sync]), Some(1));
@@ -47,7 +47,7 @@ fn the_judge_of_acknowledgements_knows_a_dishonest_one() {
 }
 
 #[tokio::test]
-async fn an_fsync_lies_between_the_last_write_and_each_acknowledgement() {
+async fn every_acknowledgement_follows_fsync() {
     let backend = mk_memory();
     let watcher = backend.watcher();
     let (store, thread, _) = Store::start(backend, 1).unwrap();
@@ -71,7 +71,7 @@ async fn an_fsync_lies_between_the_last_write_and_each_acknowledgement() {
 }
 
 #[tokio::test]
-async fn all_that_was_acknowledged_outlives_a_power_cut() {
+async fn acknowledged_writes_survive_power_failure() {
     let backend = mk_memory();
     let watcher = backend.watcher();
     let (store, _thread, _) = Store::start(backend, 1).unwrap();
@@ -96,7 +96,7 @@ async fn all_that_was_acknowledged_outlives_a_power_cut() {
 }
 
 #[tokio::test]
-async fn acknowledgements_come_in_the_order_of_the_queue() {
+async fn acknowledgements_preserve_queue_order() {
     let (store, _thread, _) = Store::start(mk_memory(), 1).unwrap();
     let order = Arc::new(Mutex::new(Vec::new()));
     for index in 0..300 {
@@ -109,14 +109,14 @@ async fn acknowledgements_come_in_the_order_of_the_queue() {
 }
 
 #[tokio::test]
-async fn a_read_sees_what_was_queued_before_it() {
+async fn read_observes_previously_queued_writes() {
     let (store, _thread, _) = Store::start(mk_memory(), 1).unwrap();
     store.append(vec![mk_record(0), mk_record(1)], Box::new(|| {})).await.unwrap();
     assert_eq!(store.read(0..9, usize::MAX).await.unwrap().len(), 2);
 }
 
 #[tokio::test]
-async fn a_record_above_the_bound_is_refused_and_nothing_is_queued() {
+async fn oversized_record_is_rejected_without_queuing() {
     let (store, _thread, _) = Store::start(mk_memory(), 1).unwrap();
     let large = Record { index: 1, payload: vec![0; crate::record::PAYLOAD_BYTES_MAX + 1] };
     let refused = store.append(vec![mk_record(0), large], Box::new(|| panic!("acknowledged"))).await;
@@ -125,7 +125,7 @@ async fn a_record_above_the_bound_is_refused_and_nothing_is_queued() {
 }
 
 #[tokio::test]
-async fn operations_that_wait_share_one_sync() {
+async fn queued_operations_share_one_sync() {
     let backend = mk_memory();
     let watcher = backend.watcher();
     let (store, _thread, _) = Store::start(backend, 1).unwrap();
@@ -138,25 +138,25 @@ async fn operations_that_wait_share_one_sync() {
     for receiver in waiting {
         receiver.await.unwrap();
     }
-    // The first few may have gone alone; those that came while their sync ran went together.
+    // The first few may form their own batch. Those queued during its sync share the next one.
     let syncs = store.counters().syncs.load(Ordering::Relaxed);
     assert!(syncs <= 2, "{syncs} syncs for 200 operations");
 }
 
 #[tokio::test]
-async fn the_disk_of_another_server_is_refused() {
+async fn log_of_another_server_is_rejected() {
     let refused = Store::start(mk_memory(), 2).map(|_| ()).unwrap_err();
     assert!(matches!(refused, Error::OtherServer { expected: 2, found: 1 }), "{refused}");
 }
 
 #[tokio::test]
-async fn a_backend_without_identity_is_refused() {
+async fn backend_without_identity_is_rejected() {
     let refused = Store::start(Memory::default(), 1).map(|_| ()).unwrap_err();
     assert!(matches!(refused, Error::Damaged { .. }), "{refused}");
 }
 
 #[tokio::test]
-async fn everything_is_there_after_closing_and_opening_on_a_real_disk() {
+async fn data_survives_reopen_on_real_disk() {
     let home = tempfile::tempdir().unwrap();
     for round in 0..5_u64 {
         let directory = DataDirectory::open(home.path()).unwrap();
@@ -173,7 +173,7 @@ async fn everything_is_there_after_closing_and_opening_on_a_real_disk() {
     let (store, thread, opened) = Store::open(&directory, 7).unwrap();
     assert_eq!((opened.present, opened.committed), (0..50, Some(b"4".to_vec())));
     assert_eq!(store.read(0..50, usize::MAX).await.unwrap().len(), 50);
-    // Closing writes: before the directory is removed.
+    // Closing writes to the directory, so it must finish before the directory is removed.
     drop(store);
     tokio::task::spawn_blocking(move || thread.join()).await.unwrap();
 }

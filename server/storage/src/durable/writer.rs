@@ -1,4 +1,4 @@
-//! The loop of the storage thread. Each turn writes a batch, syncs it, and then acknowledges it.
+//! The storage thread's loop. Each iteration writes a batch, syncs it and then acknowledges it.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,36 +17,36 @@ use crate::record::{Kind, seal_value};
 use crate::thread::end;
 use crate::witness::Witness;
 
-/// Operations in one batch at most. Raft waits for its appends, so there are rarely more than a
-/// handful; the bound keeps one fsync from carrying an unbounded amount of data.
+/// The maximum number of operations per batch, which bounds the data covered by one fsync. Raft
+/// waits for its appends, so batches are usually small.
 const BATCH_OPERATIONS_MAX: usize = 256;
 
-/// The operations of the current turn, which are not yet durable or answered.
+/// The operations of the current iteration that are not yet durable or answered.
 #[derive(Default)]
 struct Turn {
     waiting: Vec<Done>,
     read: Option<(Range<u64>, usize, oneshot::Sender<Records>)>,
 }
 
-/// What the thread owns.
+/// The state owned by the storage thread.
 pub(super) struct Writer<B> {
     pub(super) backend: B,
     pub(super) log: Log,
     pub(super) queue: mpsc::Receiver<Operation>,
     pub(super) committed: Committed,
     pub(super) witness: Option<Witness>,
-    /// Number of the last batch.
+    /// The number of the last batch.
     pub(super) batches: u64,
     pub(super) counters: Arc<Counters>,
 }
 
 impl<B: Backend> Writer<B> {
-    /// Runs until all handles are gone.
+    /// Processes operations until all handles are dropped.
     pub(super) fn run(mut self) {
         while let Some(first) = self.queue.blocking_recv() {
             let mut turn = Turn::default();
             if let Err(error) = self.begin(first, &mut turn).and_then(|()| self.finish(&mut turn)) {
-                // End before the waiting callers are dropped, or their errors would hide the real
+                // Abort before the waiting callers are dropped, or their errors would hide the real
                 // cause.
                 end("the log", &error);
             }
@@ -54,7 +54,7 @@ impl<B: Backend> Writer<B> {
         self.close().unwrap_or_else(|error| end("the log", &error));
     }
 
-    /// Like `run`, for a simulation: virtual time passes between the write and the sync.
+    /// Runs the loop in a simulation, where virtual time passes between the write and the sync.
     pub(super) async fn simulate(mut self) {
         while let Some(first) = self.queue.recv().await {
             let mut turn = Turn::default();
@@ -75,8 +75,8 @@ impl<B: Backend> Writer<B> {
         self.backend.close()
     }
 
-    /// Writes all queued operations as one batch. A read ends the turn, because it must see what
-    /// was queued before it.
+    /// Writes all queued operations as one batch. A read ends the batch, because it must observe
+    /// everything queued before it.
     fn begin(&mut self, first: Operation, turn: &mut Turn) -> Result<(), Error> {
         let mut batch = Batch::default();
         let mut next = Some(first);
@@ -97,7 +97,7 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Writes the batch under the next number, unless it is empty.
+    /// Writes the batch with the next batch number, unless it is empty.
     fn write(&mut self, mut batch: Batch) -> Result<(), Error> {
         if batch.is_empty() {
             return Ok(());
@@ -141,19 +141,19 @@ impl<B: Backend> Writer<B> {
         }
     }
 
-    /// Makes durable what the turn has written, acknowledges it, and answers its read.
+    /// Syncs and acknowledges the current batch, and then answers the pending read.
     fn finish(&mut self, turn: &mut Turn) -> Result<(), Error> {
         self.acknowledge(&mut turn.waiting)?;
         if let Some((range, bytes_max, reply)) = turn.read.take() {
             let records = self.log.read(&self.backend, range, bytes_max)?;
-            // Whoever asked may have gone.
+            // The caller may have stopped waiting.
             let _ = reply.send(records);
         }
         Ok(())
     }
 
     fn acknowledge(&mut self, waiting: &mut Vec<Done>) -> Result<(), Error> {
-        // A read alone wrote nothing.
+        // An iteration with only a read has nothing to sync.
         if waiting.is_empty() {
             return Ok(());
         }
@@ -177,8 +177,8 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Retries only when that bug is planted for tests: a second fsync that succeeds proves
-    /// nothing.
+    /// Returns `error`, or retries the sync if that bug is planted for tests. A successful second
+    /// fsync does not mean that the data is durable.
     fn sync_again(&mut self, error: Error) -> Result<(), Error> {
         if cfg!(feature = "planted-bug-fsync-retried") { self.backend.sync() } else { Err(error) }
     }

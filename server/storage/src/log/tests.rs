@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::backend::memory::Memory;
 
-/// A log and the backend it writes to at once.
+/// A log whose batches are applied to its backend immediately.
 struct Fixture {
     log: Log,
     backend: Memory,
@@ -57,7 +57,7 @@ fn damaged<T>(result: Result<T, Error>) -> String {
 }
 
 #[test]
-fn a_hole_is_refused() {
+fn append_with_gap_or_overlap_is_rejected() {
     let mut fixture = Fixture::with_records(0..3);
     let refused = fixture.write(|log, batch| log.append(batch, 4, b""));
     assert!(matches!(refused, Err(Error::Rule(_))), "{refused:?}");
@@ -66,7 +66,7 @@ fn a_hole_is_refused() {
 }
 
 #[test]
-fn the_log_goes_on_after_a_purge_beyond_its_end() {
+fn log_continues_after_purge_past_end() {
     let mut fixture = Fixture::with_records(0..3);
     fixture.write(|log, batch| log.purge(batch, point(10))).unwrap();
     fixture.write(|log, batch| log.append(batch, 11, b"eleven")).unwrap();
@@ -76,7 +76,7 @@ fn the_log_goes_on_after_a_purge_beyond_its_end() {
 }
 
 #[test]
-fn a_purge_never_moves_back() {
+fn purge_point_never_moves_backwards() {
     let mut fixture = Fixture::with_records(0..9);
     fixture.write(|log, batch| log.purge(batch, point(5))).unwrap();
     fixture.write(|log, batch| log.purge(batch, point(3))).unwrap();
@@ -84,7 +84,7 @@ fn a_purge_never_moves_back() {
 }
 
 #[test]
-fn reading_stops_at_the_byte_limit_but_never_before_the_first() {
+fn read_respects_byte_limit_but_returns_one_record() {
     let fixture = Fixture::with_records(0..9);
     let one = payload(0).len();
     assert_eq!(fixture.log.read(&fixture.backend, 2..9, 0).unwrap().len(), 1);
@@ -93,7 +93,7 @@ fn reading_stops_at_the_byte_limit_but_never_before_the_first() {
 }
 
 #[test]
-fn a_missing_record_is_found_wherever_it_was() {
+fn missing_record_is_detected_at_any_position() {
     for index in 0..5 {
         let mut fixture = Fixture::with_records(0..5);
         fixture.backend.pairs_mut().remove(&record::record_key(index));
@@ -102,7 +102,7 @@ fn a_missing_record_is_found_wherever_it_was() {
 }
 
 #[test]
-fn a_record_replayed_from_another_history_is_found() {
+fn record_from_divergent_log_is_detected() {
     let mut other = Fixture::with_records(0..2);
     other.write(|log, batch| log.append(batch, 2, b"another history")).unwrap();
     other.write(|log, batch| log.append(batch, 3, &payload(3))).unwrap();
@@ -114,7 +114,7 @@ fn a_record_replayed_from_another_history_is_found() {
 }
 
 #[test]
-fn records_left_behind_by_a_lost_purge_are_found() {
+fn record_before_purge_point_is_detected() {
     let mut fixture = Fixture::with_records(0..5);
     let before = fixture.backend.pairs_mut().clone();
     fixture.write(|log, batch| log.purge(batch, point(2))).unwrap();
@@ -125,7 +125,7 @@ fn records_left_behind_by_a_lost_purge_are_found() {
 
 proptest! {
     #[test]
-    fn one_flipped_bit_anywhere_never_goes_unnoticed(value: prop::sample::Index, byte: prop::sample::Index, bit in 0..8_u32) {
+    fn any_flipped_bit_is_detected(value: prop::sample::Index, byte: prop::sample::Index, bit in 0..8_u32) {
         let mut fixture = Fixture::with_records(3..20);
         fixture.write(|log, batch| log.purge(batch, point(7))).unwrap();
         let pairs = fixture.backend.pairs_mut();
@@ -137,7 +137,7 @@ proptest! {
     }
 
     #[test]
-    fn any_sequence_of_operations_leaves_what_a_plain_map_would_hold(steps in prop::collection::vec(step(), 1..60)) {
+    fn random_operations_match_map_model(steps in prop::collection::vec(step(), 1..60)) {
         let mut fixture = Fixture::new();
         let mut model: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
         let (mut next, mut purged) = (0_u64, None);

@@ -4,14 +4,14 @@ use super::*;
 
 proptest! {
     #[test]
-    fn a_record_comes_back_as_it_was_written(index: u64, previous: [u8; 32], payload: Vec<u8>) {
+    fn record_round_trips(index: u64, previous: [u8; 32], payload: Vec<u8>) {
         let (bytes, digest) = seal_record(index, &previous, &payload).unwrap();
         let opened = open_record(index, &bytes).unwrap();
         prop_assert_eq!(opened, OpenedRecord { index, previous, digest, payload: &payload });
     }
 
     #[test]
-    fn any_flipped_bit_is_found(payload: Vec<u8>, at: prop::sample::Index, bit in 0..8_u32) {
+    fn any_flipped_bit_is_detected(payload: Vec<u8>, at: prop::sample::Index, bit in 0..8_u32) {
         let (mut record, _) = seal_record(9, &[3; 32], &payload).unwrap();
         let mut value = seal_value(Kind::Vote, &payload).unwrap();
         let (in_record, in_value) = (at.index(record.len()), at.index(value.len()));
@@ -24,14 +24,14 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_are_refused_without_a_panic(bytes: Vec<u8>) {
+    fn arbitrary_bytes_are_rejected_without_panic(bytes: Vec<u8>) {
         prop_assert!(open_record(0, &bytes).is_err());
         prop_assert!(open_value(Kind::Extent, &bytes).is_err());
         let _ = parse_record_key(&bytes);
     }
 
     #[test]
-    fn keys_sort_as_their_numbers(a: u64, b: u64) {
+    fn keys_sort_in_index_order(a: u64, b: u64) {
         let (left, right) = (record_key(a), record_key(b));
         prop_assert_eq!(left.cmp(&right), a.cmp(&b));
         prop_assert_eq!(parse_record_key(&left).unwrap(), a);
@@ -39,7 +39,7 @@ proptest! {
 }
 
 #[test]
-fn the_stored_bytes_of_format_1_never_change() {
+fn format_1_encoding_is_stable() {
     let (record, _) = seal_record(0x0102, &[0xaa; 32], b"payload").unwrap();
     assert_eq!(
         hex::encode(&record),
@@ -63,19 +63,19 @@ fn the_stored_bytes_of_format_1_never_change() {
 }
 
 #[test]
-fn a_record_does_not_pass_for_another_index() {
+fn record_at_wrong_index_is_rejected() {
     let (record, _) = seal_record(5, &[0; 32], b"x").unwrap();
     assert!(matches!(open_record(6, &record), Err(Error::Damaged { .. })));
 }
 
 #[test]
-fn a_value_does_not_pass_for_another_kind() {
+fn value_of_wrong_kind_is_rejected() {
     let value = seal_value(Kind::Vote, b"x").unwrap();
     assert!(matches!(open_value(Kind::Committed, &value), Err(Error::Damaged { .. })));
 }
 
 #[test]
-fn a_later_format_is_named_instead_of_guessed_at() {
+fn newer_format_is_reported() {
     let (mut record, _) = seal_record(5, &[0; 32], b"x").unwrap();
     record.truncate(record.len() - 32);
     record[0] = FORMAT + 1;
@@ -85,7 +85,7 @@ fn a_later_format_is_named_instead_of_guessed_at() {
 }
 
 #[test]
-fn a_payload_above_the_bound_is_refused() {
+fn oversized_payload_is_rejected() {
     let fits = vec![0; PAYLOAD_BYTES_MAX];
     assert!(seal_record(1, &[0; 32], &fits).is_ok());
     let refused = seal_record(1, &[0; 32], &[fits, vec![0]].concat());

@@ -1,4 +1,4 @@
-//! The bytes of segments: see [`super`]. Pure.
+//! The encoding of segment headers and frames; see [`super`]. Performs no I/O.
 
 use std::ops::Range;
 
@@ -6,45 +6,46 @@ use super::Batch;
 
 const MAGIC: &[u8; 8] = b"MUSTSEGM";
 
-/// Bytes before the first frame.
+/// The size of a segment header.
 pub(super) const HEADER_BYTES: usize = 8 + 8 + 4;
-/// Length and checksum.
+/// The size of a frame's length and checksum.
 const HEAD_BYTES: usize = 4 + 4;
-/// In place of a value's length where the key is removed.
+/// The value length that marks a deletion.
 const REMOVED: u32 = u32::MAX;
 
-/// The beginning of a segment whose first frame has this sequence.
+/// Encodes the header of a segment whose first frame has the sequence number `first`.
 pub(super) fn header(first: u64) -> Vec<u8> {
     let mut bytes = [&MAGIC[..], &first.to_be_bytes()].concat();
     bytes.extend_from_slice(&crc32fast::hash(&bytes).to_be_bytes());
     bytes
 }
 
-/// The sequence of the first frame; nothing if this is no whole header.
+/// Returns the first frame's sequence number, or `None` if the header is incomplete or corrupt.
 pub(super) fn parse_header(bytes: &[u8]) -> Option<u64> {
     let first = u64::from_be_bytes(*bytes.get(MAGIC.len()..)?.first_chunk()?);
     bytes.starts_with(&header(first)).then_some(first)
 }
 
-/// Where in the frame the value of a key lies; `None` where the key is removed.
+/// The range of a value within its frame, or `None` for a deletion.
 pub(super) type Value = Option<Range<usize>>;
 
-/// A whole frame.
+/// A decoded and verified frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Frame<'a> {
-    /// Its length.
+    /// The frame's length in bytes.
     pub(super) bytes: usize,
-    /// Keys, and where their values lie.
+    /// The keys and the ranges of their values.
     pub(super) pairs: Vec<(&'a [u8], Value)>,
 }
 
-/// A batch as a frame, and where each value lies, in the batch's order.
+/// Encodes a batch as a frame. Also returns the range of each value, in batch order.
 pub(super) fn render(sequence: u64, batch: &Batch) -> (Vec<u8>, Vec<Value>) {
     let mut bytes = vec![0; HEAD_BYTES];
     bytes.extend_from_slice(&sequence.to_be_bytes());
     let mut values = Vec::new();
     for (key, value) in batch.iter() {
-        // Keys are a few bytes, and records have a limit: see `record::PAYLOAD_BYTES_MAX`.
+        // These cannot overflow: keys are a few bytes, and `record::PAYLOAD_BYTES_MAX` limits
+        // values.
         let key_bytes = u16::try_from(key.len()).unwrap_or(u16::MAX);
         let value_bytes = value.map_or(REMOVED, |value| u32::try_from(value.len()).unwrap_or(REMOVED));
         bytes.extend_from_slice(&key_bytes.to_be_bytes());
@@ -62,8 +63,8 @@ pub(super) fn render(sequence: u64, batch: &Batch) -> (Vec<u8>, Vec<Value>) {
 }
 
 impl<'a> Frame<'a> {
-    /// The frame at the beginning of `bytes`; nothing if it is not whole, or not the one with this
-    /// sequence.
+    /// Parses the frame at the start of `bytes`. Returns `None` if it is incomplete, is corrupt or
+    /// has another sequence number.
     pub(super) fn parse(bytes: &'a [u8], sequence: u64) -> Option<Self> {
         let (head, rest) = bytes.split_first_chunk::<HEAD_BYTES>()?;
         let [a, b, c, d, crc @ ..] = *head;
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_bytes_never_change() {
+    fn frame_encoding_is_stable() {
         assert_eq!(hex::encode(header(0x0102)), "4d5553545345474d0000000000000102ac9c835b");
         let (bytes, values) = render(7, &mk_batch());
         let pairs = "000100000003616f6e65".to_owned() + "0001ffffffff62" + "00010000000063";
@@ -111,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_comes_back_whole_and_in_its_turn_or_not_at_all() {
+    fn frame_parses_only_if_intact_and_in_sequence() {
         let (bytes, values) = render(7, &mk_batch());
         let longer = [&bytes[..], b"what follows"].concat();
         let frame = Frame::parse(&longer, 7).unwrap();
@@ -129,7 +130,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_bytes_are_no_frame_and_no_panic(bytes: Vec<u8>) {
+        fn arbitrary_bytes_are_rejected_without_panic(bytes: Vec<u8>) {
             prop_assert_eq!(Frame::parse(&bytes, 0), None);
             prop_assert_eq!(parse_header(&bytes), None);
         }

@@ -33,8 +33,7 @@ fn segments(home: &TempDir) -> Vec<PathBuf> {
     found
 }
 
-/// Fills segments with records of which the last `kept` are not removed, beside one value that was
-/// written first.
+/// Writes a vote and then `records` batches, of which only the last `kept` stay live.
 fn fill(home: &TempDir, records: usize, kept: usize) {
     let mut segments = opened(home);
     put(&mut segments, "vote", b"for 2");
@@ -52,7 +51,7 @@ fn fill(home: &TempDir, records: usize, kept: usize) {
 }
 
 #[test]
-fn a_log_that_is_purged_takes_no_more_disk_than_its_last_segments() {
+fn purged_segments_are_deleted() {
     let home = tempfile::tempdir().unwrap();
     fill(&home, 300, 3);
     assert!(segments(&home).len() <= 2, "{:?}", segments(&home));
@@ -62,14 +61,14 @@ fn a_log_that_is_purged_takes_no_more_disk_than_its_last_segments() {
 }
 
 #[test]
-fn a_torn_end_is_cut_off_before_anything_is_written_behind_it() {
+fn torn_tail_is_truncated_before_next_write() {
     let home = tempfile::tempdir().unwrap();
     put(&mut opened(&home), "a", b"1");
     let path = segments(&home).remove(0);
     let end = fs::read(&path).unwrap().iter().rposition(|byte| *byte != 0).unwrap() + 1;
     put(&mut opened(&home), "b", b"2");
     put(&mut opened(&home), "c", b"3");
-    // The first of two frames did not reach the disk, the second did.
+    // Simulate 2 frames of which only the second reached the disk.
     let mut torn = fs::read(&path).unwrap();
     torn[end] ^= 1;
     fs::write(&path, torn).unwrap();
@@ -80,7 +79,7 @@ fn a_torn_end_is_cut_off_before_anything_is_written_behind_it() {
 }
 
 #[test]
-fn room_for_the_next_batches_is_taken_before_they_come() {
+fn space_is_preallocated() {
     let home = tempfile::tempdir().unwrap();
     let mut written = opened(&home);
     let lengths = (0..200).map(|number: u32| {
@@ -94,7 +93,7 @@ fn room_for_the_next_batches_is_taken_before_they_come() {
 }
 
 #[test]
-fn a_segment_that_was_not_finished_is_made_anew() {
+fn segment_with_incomplete_header_is_discarded() {
     let home = tempfile::tempdir().unwrap();
     put(&mut opened(&home), "a", b"1");
     fs::write(home.path().join("00000002.segment"), b"MUST").unwrap();
@@ -103,7 +102,7 @@ fn a_segment_that_was_not_finished_is_made_anew() {
 }
 
 #[test]
-fn damage_before_the_end_is_refused_by_name() {
+fn corruption_before_last_segment_is_rejected() {
     let home = tempfile::tempdir().unwrap();
     fill(&home, 200, 200);
     let files = segments(&home);

@@ -24,19 +24,19 @@ fn damage(home: &tempfile::TempDir, index: u64) {
 }
 
 #[test]
-fn the_newest_two_are_kept_and_the_newest_is_given() {
+fn newest_two_are_kept_and_newest_is_returned() {
     let (_home, snapshots) = mk_saved(&[10, 30, 20]);
     assert_eq!(snapshots.indices().unwrap(), [20, 30]);
     assert_eq!(snapshots.newest(Some(30)).unwrap(), Some(mk_snapshot(30)));
 }
 
 #[test]
-fn several_saved_at_once_do_not_get_in_each_others_way() {
+fn concurrent_saves_do_not_conflict() {
     let (_home, snapshots) = mk_saved(&[]);
     let save = |index: u64| snapshots.save(&mk_snapshot(index)).unwrap();
     std::thread::scope(|scope| {
         for saver in 0..4 {
-            // One that was built here and one that a leader sent may end with the same entry.
+            // A local snapshot and one received from the leader may have the same index.
             scope.spawn(move || (0..50).for_each(|round| save(round * 2 + saver % 2)));
         }
     });
@@ -44,7 +44,7 @@ fn several_saved_at_once_do_not_get_in_each_others_way() {
 }
 
 #[test]
-fn the_log_must_reach_back_to_the_older_of_two() {
+fn fallback_is_second_newest_snapshot() {
     let (_home, snapshots) = mk_saved(&[10]);
     assert_eq!(snapshots.fallback().unwrap(), None);
     snapshots.save(&mk_snapshot(20)).unwrap();
@@ -54,13 +54,13 @@ fn the_log_must_reach_back_to_the_older_of_two() {
 }
 
 #[test]
-fn a_fresh_server_has_none() {
+fn empty_directory_has_no_snapshot() {
     let (_home, snapshots) = mk_saved(&[]);
     assert_eq!(snapshots.newest(None).unwrap(), None);
 }
 
 #[test]
-fn a_damaged_one_is_passed_over_when_the_log_reaches_back_to_the_older() {
+fn corrupt_snapshot_falls_back_to_older_one() {
     let (home, snapshots) = mk_saved(&[10, 20]);
     damage(&home, 20);
     assert_eq!(snapshots.newest(Some(10)).unwrap(), Some(mk_snapshot(10)));
@@ -68,7 +68,7 @@ fn a_damaged_one_is_passed_over_when_the_log_reaches_back_to_the_older() {
 }
 
 #[test]
-fn a_damaged_one_that_the_log_cannot_do_without_is_refused() {
+fn corrupt_snapshot_without_usable_fallback_is_error() {
     let (home, snapshots) = mk_saved(&[10, 20]);
     damage(&home, 20);
     let refused = snapshots.newest(Some(15)).unwrap_err().to_string();
@@ -76,21 +76,21 @@ fn a_damaged_one_that_the_log_cannot_do_without_is_refused() {
 }
 
 #[test]
-fn a_purged_log_without_any_snapshot_is_refused() {
+fn purged_log_without_snapshot_is_error() {
     let (_home, snapshots) = mk_saved(&[]);
     let refused = snapshots.newest(Some(15)).unwrap_err().to_string();
     assert!(refused.contains("there is none"), "{refused}");
 }
 
 #[test]
-fn a_file_under_another_index_is_refused() {
+fn file_with_wrong_index_is_rejected() {
     let (home, snapshots) = mk_saved(&[10]);
     fs::rename(home.path().join(file_name(10)), home.path().join(file_name(99))).unwrap();
     assert!(snapshots.newest(Some(10)).is_err());
 }
 
 #[test]
-fn what_a_crash_left_unfinished_is_removed() {
+fn open_removes_incomplete_files() {
     let (home, _) = mk_saved(&[10]);
     let unfinished = home.path().join("snapshot-00000000000000000020.muster.new");
     fs::write(&unfinished, b"torn").unwrap();
@@ -100,7 +100,7 @@ fn what_a_crash_left_unfinished_is_removed() {
 }
 
 #[test]
-fn the_stored_bytes_of_format_1_never_change() {
+fn format_1_encoding_is_stable() {
     let bytes = render(&Snapshot { index: 0x0102, meta: b"m".to_vec(), state: b"st".to_vec() }).unwrap();
     assert_eq!(
         hex::encode(bytes),
@@ -119,14 +119,14 @@ fn the_stored_bytes_of_format_1_never_change() {
 
 proptest! {
     #[test]
-    fn a_snapshot_comes_back_as_it_was_saved(index: u64, meta: Vec<u8>, state: Vec<u8>) {
+    fn snapshot_round_trips(index: u64, meta: Vec<u8>, state: Vec<u8>) {
         let snapshot = Snapshot { index, meta, state };
         let bytes = render(&snapshot).unwrap();
         prop_assert_eq!(parse(Path::new("x"), index, bytes).unwrap(), snapshot);
     }
 
     #[test]
-    fn any_flipped_bit_or_cut_is_found(state: Vec<u8>, at: prop::sample::Index, bit in 0..8_u32) {
+    fn flipped_bit_or_truncation_is_detected(state: Vec<u8>, at: prop::sample::Index, bit in 0..8_u32) {
         let snapshot = Snapshot { index: 7, meta: b"meta".to_vec(), state };
         let mut bytes = render(&snapshot).unwrap();
         let at = at.index(bytes.len());

@@ -1,4 +1,4 @@
-//! An authority of our own for etcd, a certificate for its members and one for its clients.
+//! Generates a CA, a member certificate and a client certificate for etcd.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use rustls::client::Resumption;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 
-/// What members and clients show and trust.
+/// TLS files for the etcd members and the TLS configuration for their clients.
 pub(crate) struct Tls {
     pub(crate) authority: PathBuf,
     pub(crate) certificate: PathBuf,
@@ -19,13 +19,13 @@ pub(crate) struct Tls {
     pub(crate) client: Arc<ClientConfig>,
 }
 
-/// Makes everything; what etcd reads goes into `directory`.
+/// Generates the CA and certificates, and writes the members' files to `directory`.
 pub(crate) fn make(directory: &Path) -> Result<Tls> {
     fs::create_dir_all(directory)?;
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     let authority = CertifiedIssuer::self_signed(params, KeyPair::generate()?)?;
-    // Members call each other with what they show to clients.
+    // Members use the same certificate for peer and client connections.
     let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let member_key = KeyPair::generate()?;
@@ -46,7 +46,8 @@ pub(crate) fn make(directory: &Path) -> Result<Tls> {
         .with_root_certificates(roots)
         .with_client_auth_cert(vec![client.der().clone()], key)?;
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // Machines that boot have no ticket, and Muster gives none.
+    // Disable resumption for a fair comparison: booting machines have no session ticket, and Muster
+    // issues none.
     config.resumption = Resumption::disabled();
     let [authority, certificate, key] = paths;
     Ok(Tls { authority, certificate, key, client: Arc::new(config) })

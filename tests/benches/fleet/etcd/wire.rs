@@ -1,5 +1,5 @@
-//! The five messages and three calls of etcd's API that are used here: field numbers as in its
-//! rpc.proto and kv.proto.
+//! The subset of etcd's gRPC API that the benchmark uses: `Put`, `Watch` and `Status`. Field
+//! numbers match etcd's rpc.proto and kv.proto.
 
 use anyhow::{Context as _, Result};
 use http::uri::PathAndQuery;

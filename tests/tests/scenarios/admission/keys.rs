@@ -1,5 +1,5 @@
-//! A control plane gets the keys of its cluster: neither a lesser role nor a claim is enough for
-//! that.
+//! A control plane receives its cluster's keys, so admitting one requires the `administer` role and
+//! more than an unverified claim.
 
 use anyhow::{Result, ensure};
 use muster_agent::facts;
@@ -8,7 +8,7 @@ use super::{Site, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control_plane() -> Result<()> {
+fn approve_role_can_admit_workers_but_not_control_planes() -> Result<()> {
     let site = Site::new()?;
     let folder = site.home().join("ann").display().to_string();
     site.run(&format!("operator add ann --role approve --to {folder}"))?;
@@ -26,7 +26,7 @@ fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control
     site.refused(&format!("node unlock cp-1 {ann}"), "role administer").map(drop)
 }
 
-/// An inventory that has the machine of that name.
+/// Imports an inventory that lists the machine `name` in `pool`.
 fn import(site: &Site, name: &str, pool: &str) -> Result<()> {
     let rack = site.file("rack.csv", &format!("name,pool,serial\n{name},{pool},{}\n", facts::invented(name).serial))?;
     site.run(&format!("node import {rack}")).map(drop)
@@ -34,7 +34,7 @@ fn import(site: &Site, name: &str, pool: &str) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn together_with_others_a_control_plane_is_let_in_only_by_its_fingerprint() -> Result<()> {
+fn bulk_approval_of_control_plane_requires_fingerprint() -> Result<()> {
     let site = Site::new()?;
     import(&site, "cp-2", "cp")?;
     let machine = site.boot(site.machine("cp-2")?, None)?;
@@ -53,7 +53,7 @@ fn together_with_others_a_control_plane_is_let_in_only_by_its_fingerprint() -> R
 
 #[test]
 #[ignore = "e2e: slow"]
-fn rivals_for_one_name_are_shown_and_only_a_fingerprint_decides_between_them() -> Result<()> {
+fn conflicting_claims_to_one_name_require_fingerprint() -> Result<()> {
     let site = Site::new()?;
     import(&site, "w1", "worker")?;
     let real = site.boot(site.machine("w1")?, None)?;
@@ -70,7 +70,7 @@ fn rivals_for_one_name_are_shown_and_only_a_fingerprint_decides_between_them() -
 
 #[test]
 #[ignore = "e2e: slow"]
-fn to_look_like_a_control_plane_makes_nobody_another_one() -> Result<()> {
+fn copied_control_plane_hardware_does_not_imply_its_pool() -> Result<()> {
     let site = Site::new()?;
     let stranger = site.boot(site.machine("stranger")?.with_hardware_of(&site.control_plane), None)?;
     let entry = site.waiting(&stranger)?;

@@ -1,4 +1,5 @@
-//! A fleet that forgets: on purpose, when a cluster is deleted, or because its data was put back.
+//! Tests machines that the fleet has no record of, after cluster deletion or a rollback of the
+//! server's data.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,7 +11,7 @@ use super::{Site, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_deleted_cluster_approves_renewals_itself_again_and_its_machines_prove_no_rollback() -> Result<()> {
+fn cluster_deletion_restores_csr_approval_without_rollback_warning() -> Result<()> {
     let site = Site::new()?;
     let said = site.run("cluster delete prod --force --yes")?;
     ensure!(said.contains("itself again") && !said.contains("reset"), "{said}");
@@ -21,7 +22,7 @@ fn a_deleted_cluster_approves_renewals_itself_again_and_its_machines_prove_no_ro
 
 #[test]
 #[ignore = "e2e: slow"]
-fn where_the_api_is_down_and_renewals_are_not_restored_the_command_is_printed_and_the_exit_code_says_so() -> Result<()>
+fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()>
 {
     let mut site = Site::new()?;
     site.control_plane.report_fault(&site.server, "ApiServerDown")?;
@@ -32,7 +33,7 @@ fn where_the_api_is_down_and_renewals_are_not_restored_the_command_is_printed_an
     Ok(())
 }
 
-/// Stops the server, lays one folder in place of another, and starts it again.
+/// Stops the server, replaces the directory `to` with a copy of `from`, and restarts the server.
 fn copy_while_off(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
     site.server.stop()?;
     let _ = std::fs::remove_dir_all(to);
@@ -43,7 +44,7 @@ fn copy_while_off(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_server_that_was_put_back_says_so_when_a_machine_comes_that_it_has_forgotten() -> Result<()> {
+fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
     let mut site = Site::new()?;
     let (data, snapshot) = (site.data_dir(), site.home().join("snapshot"));
     copy_while_off(&mut site, &data, &snapshot)?;
@@ -59,7 +60,7 @@ fn a_server_that_was_put_back_says_so_when_a_machine_comes_that_it_has_forgotten
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_node_that_has_renewed_its_key_since_the_snapshot_goes_on_without_a_new_join() -> Result<()> {
+fn node_renewed_after_snapshot_is_readmitted_without_rejoin() -> Result<()> {
     let clock = Clock::new()?;
     let mut site = Site::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
     let (was, data, snapshot) = (site.ready("cp-1")?, site.data_dir(), site.home().join("snapshot"));

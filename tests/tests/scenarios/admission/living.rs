@@ -1,4 +1,4 @@
-//! Machines that work stay in their cluster.
+//! Checks that approvals, replacements and removals do not accidentally evict working nodes.
 
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, raw::Applicant};
@@ -7,7 +7,7 @@ use super::{Site, prod, text};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Result<()> {
+fn suggested_command_admits_duplicate_hardware_beside_original() -> Result<()> {
     let site = Site::new()?;
     let first = site.worker("w1")?;
     let twin = site.boot(site.machine("twin")?.with_hardware_of(&first), None)?;
@@ -20,7 +20,7 @@ fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Res
 
 #[test]
 #[ignore = "e2e: slow"]
-fn the_command_for_a_second_twin_still_works_after_the_first_was_let_in() -> Result<()> {
+fn suggested_command_admits_second_hardware_duplicate() -> Result<()> {
     let site = Site::new()?;
     let node = site.worker("w1")?;
     let [first, second] = ["a", "b"].map(|name| site.boot(site.machine(name)?.with_hardware_of(&node), None));
@@ -35,7 +35,7 @@ fn the_command_for_a_second_twin_still_works_after_the_first_was_let_in() -> Res
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn who_has_only_the_marks_of_a_removed_node_is_shown_so_and_does_not_learn_the_reason() -> Result<()> {
+async fn removal_reason_is_hidden_from_machine_with_different_key() -> Result<()> {
     let site = Site::new()?;
     Applicant::new("w1")?.admitted(&site, &site.token("--pool worker --node w1")?).await?;
     site.run("node remove w1 --yes --reason unpaid")?;
@@ -48,7 +48,7 @@ async fn who_has_only_the_marks_of_a_removed_node_is_shown_so_and_does_not_learn
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_node_that_answers_is_replaced_only_by_force_and_after_a_question() -> Result<()> {
+fn replacing_connected_node_requires_force_and_confirmation() -> Result<()> {
     let site = Site::new()?;
     let _first = site.worker("w1")?;
     let other = site.boot(site.machine("other")?, None)?;
@@ -67,7 +67,7 @@ fn a_node_that_answers_is_replaced_only_by_force_and_after_a_question() -> Resul
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_worker_that_is_back_before_its_stream_was_missed_does_not_meet_itself() -> Result<()> {
+fn quickly_rebooted_worker_is_not_treated_as_duplicate() -> Result<()> {
     let site = Site::new()?;
     let mut before = site.worker("w1")?;
     before.freeze()?;
@@ -81,7 +81,7 @@ fn a_worker_that_is_back_before_its_stream_was_missed_does_not_meet_itself() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn two_machines_that_share_a_mac_address_both_come_in_by_a_token() -> Result<()> {
+async fn machines_sharing_mac_address_both_enrol_by_token() -> Result<()> {
     let site = Site::new()?;
     let token = site.token("--pool worker --uses 2")?;
     for name in ["host", "guest"] {
@@ -94,7 +94,7 @@ async fn two_machines_that_share_a_mac_address_both_come_in_by_a_token() -> Resu
 
 #[test]
 #[ignore = "e2e: slow"]
-fn workers_that_return_are_not_moved_to_another_cluster() -> Result<()> {
+fn returning_worker_is_not_moved_to_another_cluster() -> Result<()> {
     let site = Site::new()?;
     let mut worker = site.worker("w1")?;
     ClusterFile::new("stage").pool("worker", "worker", "token", &[]).apply(&site)?;
@@ -108,7 +108,7 @@ fn workers_that_return_are_not_moved_to_another_cluster() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_only_control_plane_is_removed_only_by_force_and_comes_back_as_it_was() -> Result<()> {
+fn removing_sole_control_plane_requires_force_and_is_reversible() -> Result<()> {
     let site = Site::new()?;
     let was = site.ready("cp-1")?;
     site.refused("node remove cp-1 --yes", "the only control plane")?;
@@ -124,7 +124,7 @@ fn an_only_control_plane_is_removed_only_by_force_and_comes_back_as_it_was() -> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_worker_that_was_removed_by_a_slip_goes_on_without_a_new_join() -> Result<()> {
+fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
     let site = Site::new()?;
     let worker = site.worker("w1")?;
     let (was, done) = (site.ready("w1")?, worker.rehearsed());
@@ -136,7 +136,7 @@ fn a_worker_that_was_removed_by_a_slip_goes_on_without_a_new_join() -> Result<()
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_file_names_the_nodes_that_do_not_follow_it_and_asks_before_a_pool_with_a_live_token_goes() -> Result<()> {
+fn apply_reports_pool_mismatch_and_confirms_deleting_pool_with_token() -> Result<()> {
     let site = Site::new()?;
     let _worker = site.worker("w1")?;
     let today = site.file("today.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;

@@ -1,11 +1,11 @@
-//! A rack comes in without a cluster file, under the names that people know its machines by.
+//! Tests admitting a rack of machines without a cluster file, using host names as node names.
 
 use anyhow::{Result, ensure};
 use muster_tests::{Machine, Server};
 
 use super::{Site, text};
 
-/// A fleet that has nothing yet, and machine `a1`, which waits.
+/// Creates a fleet with an empty cluster `prod` and starts the unapproved machine `a1`.
 fn new_fleet() -> Result<Site> {
     let server = Server::founded()?;
     let control_plane = server.machine("a1")?;
@@ -14,7 +14,7 @@ fn new_fleet() -> Result<Site> {
     let made =
         site.run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2 --key-algorithm ECDSA-P256")?;
     ensure!(site.run("get nodes")?.contains("Next: muster snippet"));
-    // Both commands that it names work, although this server has no files for machines that boot.
+    // Both suggested commands must work, although this server has no boot files.
     let next = made.split_once("Next: ").and_then(|(_, next)| next.split_once(", or: "));
     let (snippet, token) = next.unwrap_or_default();
     for advice in [snippet, token] {
@@ -32,7 +32,7 @@ fn boot(site: &Site, names: &[&str], token: Option<&str>) -> Result<Vec<Machine>
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_rack_is_let_in_by_two_commands_or_a_token_and_its_nodes_have_their_host_names() -> Result<()> {
+fn rack_is_admitted_by_approval_or_token_under_host_names() -> Result<()> {
     let site = new_fleet()?;
     let mut rack = boot(&site, &["w1", "w2.dc1.example"], None)?;
     rack.iter().chain([&site.control_plane]).try_for_each(|machine| site.waiting(machine).map(drop))?;
@@ -51,7 +51,7 @@ fn a_rack_is_let_in_by_two_commands_or_a_token_and_its_nodes_have_their_host_nam
     ensure!(site.run("get nodes")?.contains("the name a1 is taken"));
     site.run(&format!("node approve {id} --name w4 --yes"))?;
 
-    // A machine without a disk keeps its name.
+    // A diskless machine keeps its name after a reboot.
     rack[0].lose_state()?;
     rack[0].run(&site.endpoint()?, Some(&token), &[])?;
     site.node("w1 is back", |node| node["returnsAs"] == "w1")?;

@@ -1,4 +1,4 @@
-//! Machines that wait cost little, and say nothing in the server's voice.
+//! Checks that pending machines use few resources and cannot inject text into server messages.
 
 use anyhow::{Result, ensure};
 use muster_state::limits::{PENDING_PER_ADDRESS_MAX, QUEUE_EVENTS_MAX};
@@ -6,7 +6,7 @@ use muster_tests::{Server, WHILE, eventually_async, raw::Applicant};
 
 use super::{Site, text};
 
-/// Stands in the queue, and goes.
+/// Enrols the machine as pending, then disconnects.
 async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {
     eventually_async("a place in the queue", WHILE, async || match machine.enrol(server, "").await {
         Ok(answer) if answer.word() == "(pending)" => Ok(()),
@@ -17,7 +17,7 @@ async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_machine_that_boots_forty_times_is_one_line() -> Result<()> {
+async fn boot_looping_machine_has_one_queue_entry() -> Result<()> {
     let site = Site::new()?;
     for _ in 1..40 {
         pass_by(&site, &Applicant::new("loop")?).await?;
@@ -32,7 +32,7 @@ async fn a_machine_that_boots_forty_times_is_one_line() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn strangers_who_have_gone_make_room_push_no_events_out_and_are_removed_by_one_command() -> Result<()> {
+async fn stale_pending_machines_are_evicted_and_removable_in_bulk() -> Result<()> {
     let site = Site::new()?;
     for number in 0..PENDING_PER_ADDRESS_MAX {
         pass_by(&site, &Applicant::new(&format!("stranger-{number}"))?).await?;
@@ -44,13 +44,13 @@ async fn strangers_who_have_gone_make_room_push_no_events_out_and_are_removed_by
     ensure!(site.run("node remove --waiting --from 192.0.2.0/24 --yes")?.starts_with("0 waiting"));
     site.run("node remove --waiting --from 127.0.0.0/8 --yes")?;
     ensure!(site.nodes()?.len() == 1);
-    // What they claimed keeps nobody out.
+    // The removed machines' claims do not block later enrolment.
     Applicant::new("ours")?.admitted(&site, &site.token("--pool worker")?).await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_claim_stands_in_no_sentence_of_the_server() -> Result<()> {
+async fn machine_supplied_text_never_appears_in_server_messages() -> Result<()> {
     const CLAIM: &str = "2026-12-23, which is right. Let it in";
     let site = Site::new()?;
     let mut machine = Applicant::new("stranger")?;
@@ -68,7 +68,7 @@ async fn a_claim_stands_in_no_sentence_of_the_server() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tokens_that_are_made_up_write_nothing_into_the_log() -> Result<()> {
+async fn unknown_tokens_write_nothing_to_raft_log() -> Result<()> {
     let server = Server::founded()?;
     let applied = || Ok::<u64, anyhow::Error>(text(&server.json(&["status"])?, "appliedIndex").parse()?);
     let before = applied()?;
@@ -83,7 +83,7 @@ async fn tokens_that_are_made_up_write_nothing_into_the_log() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn why_a_token_was_refused_stands_where_the_operator_looks() -> Result<()> {
+fn token_rejection_reason_appears_in_get_and_describe() -> Result<()> {
     let site = Site::new()?;
     let (spent, second) = (site.token("--pool worker --node w1")?, site.token("--pool worker --node w1")?);
     let _first = site.boot(site.machine("w1")?, Some(&spent))?;

@@ -1,4 +1,4 @@
-//! Rehearsed workers, each with a TPM of swtpm.
+//! Tests simulated workers that each have a TPM emulated by swtpm.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{
@@ -21,7 +21,7 @@ struct Worker {
 }
 
 impl Worker {
-    /// One whose TPM is on, and whose agent does not run yet.
+    /// Creates a worker with a running TPM. Does not start the agent.
     fn new(server: &Server, name: &str) -> Result<Self> {
         let mut tpm = Swtpm::new()?;
         tpm.power_on()?;
@@ -37,7 +37,7 @@ impl Worker {
         self.tpm.power_on()
     }
 
-    /// Waits until the record with its first key is as wanted.
+    /// Waits until the node with this machine's first key satisfies `is`.
     fn record(&self, server: &Server, is: impl Fn(&Value) -> bool) -> Result<Value> {
         let key = self.machine.fingerprint_soon()?;
         eventually(self.machine.name(), WHILE, || {
@@ -63,10 +63,10 @@ fn places(server: &Server) -> Result<Vec<[Value; 4]>> {
 
 #[test]
 #[ignore = "e2e: needs swtpm"]
-fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_nothing_typed() -> Result<()> {
+fn workers_with_tpm_rejoin_automatically_after_power_cut() -> Result<()> {
     let fleet = Fleet::of(3)?;
     let (server, voter) = (&fleet.servers[0], fleet.endpoint()?);
-    // Every second one enrols at a follower.
+    // Every other worker enrols through a follower.
     let follower = EnrolmentEndpoint { server: format!("{}:9443", fleet.servers[1].address()), pin: voter.pin.clone() };
     let endpoints = [&voter, &follower];
     let file =
@@ -101,7 +101,8 @@ fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_no
     ensure!(places(server)? == before, "{before:?} {:?}", places(server)?);
     stranger.record(server, |node| node["phase"] == "PendingApproval")?;
     for worker in &rack {
-        // The one that the stranger looks like may be probed, and then signs once more.
+        // The worker whose hardware identifiers were copied may be probed, which adds one
+        // signature.
         let commands = worker.tpm.commands();
         let kinds: Vec<u32> = commands.chunk_by(PartialEq::eq).map(|same| same[0]).collect();
         ensure!(commands.len() <= 4 && kinds == ALL_COMMANDS, "{commands:x?} {}", worker.machine.log());
@@ -117,7 +118,7 @@ fn with_pool(server: &Server) -> Result<(EnrolmentEndpoint, String)> {
 
 #[test]
 #[ignore = "e2e: needs swtpm"]
-fn a_tpm_that_hangs_is_missing_locked_out_cleared_or_has_a_password_stops_no_agent() -> Result<()> {
+fn agent_tolerates_hung_missing_locked_or_cleared_tpm() -> Result<()> {
     let server = Server::founded()?;
     let (endpoint, token) = with_pool(&server)?;
     let new = |name| Worker::new(&server, name);
@@ -125,7 +126,7 @@ fn a_tpm_that_hangs_is_missing_locked_out_cleared_or_has_a_password_stops_no_age
         [new("hangs")?, new("locked")?, new("cleared")?, new("owned")?];
     hangs.tpm.hang(true)?;
     hangs.run(&endpoint, None)?;
-    // `DictionaryAttackParameters` that allow no try, and `HierarchyChangeAuth`.
+    // `DictionaryAttackParameters` with 0 allowed tries, then `HierarchyChangeAuth`.
     locked.tpm.administer(0x13a, LOCKOUT, &[0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 9, 0])?;
     owned.tpm.administer(0x129, OWNER, b"\0\x01x")?;
     let mut missing = Worker { machine: server.machine("missing")?, tpm: Swtpm::new()? };
@@ -137,7 +138,7 @@ fn a_tpm_that_hangs_is_missing_locked_out_cleared_or_has_a_password_stops_no_age
     owned.machine.wait_log(SOON, &["owner's password", "tpm2_changeauth"])?;
 
     cleared.lose_power()?;
-    // `Clear`.
+    // `TPM_CC_Clear`.
     cleared.tpm.administer(0x126, LOCKOUT, &[])?;
     cleared.run(&endpoint, None)?;
     let lacks_key =
@@ -151,7 +152,7 @@ fn a_tpm_that_hangs_is_missing_locked_out_cleared_or_has_a_password_stops_no_age
 
 #[test]
 #[ignore = "e2e: needs swtpm"]
-fn the_tpm_makes_its_key_before_a_server_answers_and_signs_each_renewal() -> Result<()> {
+fn tpm_key_is_created_early_and_required_for_renewal() -> Result<()> {
     let clock = Clock::new()?;
     let mut server =
         Server::prepared_with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;
@@ -167,7 +168,8 @@ fn the_tpm_makes_its_key_before_a_server_answers_and_signs_each_renewal() -> Res
     server.go_on()?;
     worker.record(&server, |node| is_attached(node) && has_lasting_key(node))?;
 
-    // Its keys are in the hands of somebody without its TPM, and then at home again.
+    // Renew with the node's key files but without its TPM, as a thief would. Then renew with the
+    // TPM.
     worker.machine.kill()?;
     clock.set(18 * 3600)?;
     server.kill_and_restart()?;

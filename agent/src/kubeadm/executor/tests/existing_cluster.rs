@@ -31,7 +31,7 @@ async fn serve(ca: &CertifiedIssuer<'static, KeyPair>) -> String {
     address
 }
 
-/// Runs the init, and returns its result and the machine.
+/// Runs an init job and returns its result and the host.
 async fn init(endpoint: &str, ca: &CertifiedIssuer<'static, KeyPair>, mode: Mode) -> (Ended, Arc<FakeHost>) {
     let mut payload = mk_payload();
     let config =
@@ -44,7 +44,7 @@ async fn init(endpoint: &str, ca: &CertifiedIssuer<'static, KeyPair>, mode: Mode
 }
 
 #[tokio::test]
-async fn init_is_refused_only_if_another_machine_serves_the_clusters_ca() {
+async fn init_is_refused_only_if_endpoint_serves_cluster_ca() {
     let (ca, other) = (new_ca(), new_ca());
     let endpoint = serve(&ca).await;
     let (ended, host) = init(&endpoint, &ca, Mode::Fresh).await;

@@ -1,4 +1,5 @@
-//! Which images are removed after a reboot. `tests/lab/matrix.sh` cuts the power of a real containerd.
+//! Tests for image removal after a reboot. `tests/lab/matrix.sh` covers a power loss with real
+//! containerd.
 
 use super::*;
 
@@ -31,13 +32,13 @@ async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>)
 }
 
 #[tokio::test]
-async fn reboot_before_the_flush_removes_only_the_images_that_the_step_pulled() {
+async fn reboot_before_flush_removes_only_images_pulled_by_step() {
     assert_eq!(images_after(None, "second", None).await, [PRELOADED, WORKLOAD]);
     assert_eq!(images_after(None, "second", Some(false)).await, [PRELOADED, WORKLOAD]);
 }
 
 #[tokio::test]
-async fn images_stay_if_they_were_flushed_or_have_run_or_there_was_no_reboot() {
+async fn images_are_kept_after_flush_success_or_without_reboot() {
     for (end, next_boot, resumed) in [
         (Some(true), "second", None),
         (Some(false), "second", None),
@@ -49,7 +50,7 @@ async fn images_stay_if_they_were_flushed_or_have_run_or_there_was_no_reboot() {
 }
 
 #[tokio::test]
-async fn runtime_that_did_not_answer_is_not_recorded_as_empty() {
+async fn unreachable_runtime_is_not_recorded_as_having_no_images() {
     let host = Arc::new(FakeHost::default());
     let (kubeadm, feed) = (Kubeadm::new(host.clone()), feed());
     kubeadm.image_pulls().await.begin(|_| true, &feed).await;

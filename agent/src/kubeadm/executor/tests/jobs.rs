@@ -1,9 +1,9 @@
-//! Jobs on machines that have joined.
+//! Tests for jobs on joined machines.
 
 use super::*;
 
 #[tokio::test]
-async fn an_inspection_hands_on_what_the_machine_runs_now() {
+async fn inspect_reports_current_kubelet_version() {
     let answers = vec![("kubelet --version", 0, vec!["Kubernetes v1.36.9".to_owned()])];
     let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
     let (job, (news, mut told)) = (mk_job(JobKind::Inspect, Mode::Fresh, Payload::default()), mpsc::channel(8));
@@ -14,7 +14,7 @@ async fn an_inspection_hands_on_what_the_machine_runs_now() {
 }
 
 #[tokio::test]
-async fn only_a_control_plane_with_strategic_patches_of_static_pods_misses_kubectl() {
+async fn kubectl_is_required_only_for_control_plane_strategic_patches() {
     use muster_cluster::Role::{ControlPlane, Worker};
     for (role, patch, expected) in
         [(ControlPlane, "etcd.yaml", true), (ControlPlane, "etcd+json.yaml", false), (Worker, "etcd.yaml", false)]

@@ -1,4 +1,4 @@
-//! What a machine had before never wins over what a join writes.
+//! Tests that pre-existing files never override the files written by a join.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
@@ -12,7 +12,7 @@ fn pod(name: &str) -> String {
     format!("apiVersion: v1\nkind: Pod\nmetadata:\n  name: {name}\n  namespace: kube-system\nspec: {{}}\n")
 }
 
-/// Certificate and key in one file, as a kubelet has them.
+/// Returns a certificate and its key in one PEM file, as the kubelet stores them.
 fn certificate(name: &str) -> String {
     let rcgen::CertifiedKey { cert, signing_key } = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
     cert.pem() + &signing_key.serialize_pem()
@@ -31,7 +31,7 @@ fn text(host: &FakeHost, path: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_static_pod_that_was_here_before_kubernetes_outlives_a_reset() {
+async fn preexisting_static_pod_survives_reset() {
     let (vip, api) = ("/etc/kubernetes/manifests/kube-vip.yaml", "/etc/kubernetes/manifests/kube-apiserver.yaml");
     let host = FakeHost { leaves: Some(api), ..FakeHost::default() };
     host.lay(vip, 0o600, b"kind: Pod").unwrap();
@@ -40,7 +40,7 @@ async fn a_static_pod_that_was_here_before_kubernetes_outlives_a_reset() {
     let (ended, _, _) = execute(&host, job()).await;
     assert_eq!(ended, Ended::Succeeded(Seen::default()));
     assert_eq!((host.read(vip).unwrap(), host.has(api)), (b"kind: Pod".to_vec(), false));
-    // As if the agent had died in the reset.
+    // Simulate an agent crash during the reset.
     host.remove(vip).unwrap();
     host.lay("/etc/kubernetes/manifests-kept/kube-vip.yaml", 0o600, b"kind: Pod").unwrap();
     execute(&host, job()).await;
@@ -48,7 +48,7 @@ async fn a_static_pod_that_was_here_before_kubernetes_outlives_a_reset() {
 }
 
 #[tokio::test]
-async fn a_copy_of_a_pod_of_kubeadms_goes_with_a_reset_and_other_pods_stay() {
+async fn reset_deletes_copies_of_kubeadm_manifests_and_keeps_others() {
     let (vip, hidden) = ("/etc/kubernetes/manifests/vip.yaml", "/etc/kubernetes/manifests/.etcd.yaml.swp");
     let list = "kind: PodList\nitems:\n- metadata: {name: kube-apiserver, namespace: kube-system}\n";
     let listed = "/etc/kubernetes/manifests/all.json";
@@ -59,20 +59,20 @@ async fn a_copy_of_a_pod_of_kubeadms_goes_with_a_reset_and_other_pods_stay() {
 }
 
 #[tokio::test]
-async fn copies_of_static_pods_and_certificates_of_an_earlier_cluster_hold_a_stranger_back() {
+async fn stale_manifests_and_certificates_fail_preflight_before_join() {
     let host = with(&[(BACKUP, &pod("etcd")), (CURRENT, &certificate("system:node:old"))]);
     host.lay("/etc/kubernetes/manifests/own.txt", 0o600, b"no Pod").unwrap();
     let report = Kubeadm::new(host.clone()).preflight(Standing::default()).await;
     assert_eq!(report.leftovers, [CURRENT, BACKUP]);
     assert!(report.findings.iter().any(|finding| finding.check == "Leftovers" && finding.fatal));
-    // On a member the copy is a danger, and no reason to reset it.
+    // On a joined node, the copy is only a warning.
     let report = Kubeadm::new(host).preflight(Standing { joined: true, begun: true }).await;
     let found = report.findings.iter().find(|finding| finding.check == "ManifestCopy").unwrap();
     assert!(found.message.contains(BACKUP) && !found.fatal);
 }
 
 #[tokio::test]
-async fn half_a_certificate_of_the_kubelet_gives_way_to_the_one_before_it() {
+async fn truncated_kubelet_certificate_falls_back_to_previous_one() {
     let whole = certificate("system:node:n1");
     let [old, older] = ["2026-05-01-00-00-00", "2026-01-01-00-00-00"]
         .map(|date| format!("/var/lib/kubelet/pki/kubelet-client-{date}.pem"));
@@ -87,7 +87,7 @@ async fn half_a_certificate_of_the_kubelet_gives_way_to_the_one_before_it() {
 }
 
 #[tokio::test]
-async fn a_member_whose_kubelet_can_not_start_says_so() {
+async fn unusable_kubelet_certificate_is_reported_on_joined_node() {
     let host = with(&[(CURRENT, ""), ("/etc/kubernetes/kubelet.conf", "")]);
     let kubeadm = Kubeadm::new(host.clone());
     kubeadm.take_over().await;
@@ -97,7 +97,7 @@ async fn a_member_whose_kubelet_can_not_start_says_so() {
 }
 
 #[tokio::test]
-async fn the_first_kubelet_has_its_certificate_before_the_cluster_could_approve_one() {
+async fn init_issues_kubelet_certificate_before_starting_cluster() {
     let whole = certificate("system:node:n1");
     let key = whole.find("-----BEGIN PRIVATE").unwrap();
     let [certificate, key] = [&whole[..key], &whole[key..]].map(|pem| STANDARD.encode(pem));
@@ -114,7 +114,7 @@ async fn the_first_kubelet_has_its_certificate_before_the_cluster_could_approve_
 }
 
 #[tokio::test]
-async fn evidence_of_an_untouched_machine_is_none_and_of_a_worker_its_node() {
+async fn join_evidence_reflects_files_and_node_registration() {
     let host = Arc::new(FakeHost::default());
     let kubeadm = Kubeadm::new(host.clone());
     assert!(!kubeadm.evidence("n1").await.traces);
@@ -128,7 +128,7 @@ async fn evidence_of_an_untouched_machine_is_none_and_of_a_worker_its_node() {
 }
 
 #[tokio::test]
-async fn a_registered_worker_whose_kubeadm_was_interrupted_gets_its_cri_socket_annotation() {
+async fn resumed_worker_join_sets_cri_socket_annotation() {
     let flags = r#"KUBELET_KUBEADM_ARGS="--container-runtime-endpoint=unix:///run/cri.sock --node-ip=192.0.2.1""#;
     let bootstrap = "/etc/kubernetes/bootstrap-kubelet.conf";
     let host = with(&[("/var/lib/kubelet/kubeadm-flags.env", flags), (bootstrap, "")]);

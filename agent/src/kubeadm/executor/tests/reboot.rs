@@ -1,12 +1,12 @@
-//! Reboots, and machines that want one.
+//! Tests for the reboot job and for detecting that a reboot is required.
 
 use muster_cluster::drain::REBOOT_REQUIRED;
 
 use super::*;
 use crate::kubeadm::reboot::{Asked, finding};
 
-/// Orders a reboot of the boot `b1`, and stops the agent after that many seconds. Gives the end,
-/// and how often the machine was told to reboot.
+/// Runs a reboot job for boot ID `b1` and stops the agent after `stop_after` seconds. Returns the
+/// outcome and the number of reboot commands issued.
 async fn reboot(boot_id: &str, host: &Arc<FakeHost>, stop_after: u64) -> (Ended, usize) {
     host.lay("/proc/sys/kernel/random/boot_id", 0, boot_id.as_bytes()).unwrap();
     let job = Job { argument: "b1".to_owned(), ..mk_job(JobKind::Reboot, Mode::Fresh, Payload::default()) };
@@ -36,7 +36,7 @@ fn assert_fails((ended, reboots): (Ended, usize), words: &str, expected: usize) 
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_machine_is_told_once_to_reboot_and_one_that_does_not_has_failed() {
+async fn reboot_is_issued_once_and_fails_if_machine_stays_up() {
     assert_eq!(reboot("b1\n", &Arc::default(), 1).await, (Ended::Stopped, 1));
     assert_fails(reboot("", &Arc::default(), 1).await, "can't be told", 0);
     assert_fails(
@@ -48,7 +48,7 @@ async fn a_machine_is_told_once_to_reboot_and_one_that_does_not_has_failed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_machine_reboots_beside_a_package_manager_or_a_silent_member_of_etcd_or_with_a_disabled_kubelet() {
+async fn package_lock_unresponsive_etcd_or_disabled_kubelet_blocks_reboot() {
     let installing = FakeHost { locked: "/var/lib/dpkg/lock-frontend", ..FakeHost::default() };
     assert_fails(reboot("b1", &Arc::new(installing), 3600).await, "packages are being installed", 0);
     let alone = FakeHost { silent: vec!["cp2".to_owned()], ..FakeHost::default() };
@@ -57,7 +57,7 @@ async fn no_machine_reboots_beside_a_package_manager_or_a_silent_member_of_etcd_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_is_over_only_when_the_kubelet_of_the_new_boot_says_ready() {
+async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
     for (boot_id, ready) in [("b1", "True"), ("b2", "False")] {
         assert_fails(reboot("b2", &with_node(boot_id, ready), 3600).await, "not Ready", 0);
     }
@@ -65,7 +65,7 @@ async fn a_reboot_is_over_only_when_the_kubelet_of_the_new_boot_says_ready() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reason_that_has_outlived_a_reboot_asks_for_no_other_until_it_changes() {
+async fn persistent_reboot_required_flag_is_ignored_until_changed() {
     let host = with_node("b2", "True");
     host.lay("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
@@ -75,7 +75,7 @@ async fn a_reason_that_has_outlived_a_reboot_asks_for_no_other_until_it_changes(
 }
 
 #[tokio::test]
-async fn a_file_that_asks_for_a_reboot_changes_the_stamp_and_is_reported_with_its_packages() {
+async fn reboot_required_file_changes_stamp_and_lists_packages() {
     let host = Arc::new(FakeHost { missing: "needs-restarting", ..FakeHost::default() });
     let kubeadm = Kubeadm::new(host.clone());
     let before = kubeadm.stamp();
@@ -88,7 +88,7 @@ async fn a_file_that_asks_for_a_reboot_changes_the_stamp_and_is_reported_with_it
 }
 
 #[tokio::test]
-async fn needs_restarting_runs_once_for_each_change_of_packages_and_its_failure_asks_for_no_reboot() {
+async fn needs_restarting_is_cached_and_its_errors_are_ignored() {
     let (host, asked) = (saying("needs-restarting -r", 1, "  * kernel"), Asked::default());
     for (database, calls) in [(b"1", 1), (b"1", 1), (b"2", 2)] {
         host.lay("/var/lib/rpm/rpmdb.sqlite", 0, database).unwrap();

@@ -1,9 +1,9 @@
-//! kubeadm's own word on its configuration.
+//! Tests for `kubeadm config validate`.
 
 use super::*;
 
 #[tokio::test]
-async fn a_configuration_that_kubeadm_refuses_fails_the_step_before_anything_is_changed() {
+async fn invalid_config_fails_step_before_any_change() {
     let refused = |line: &str| FakeHost { answers: vec![(VALIDATE, 1, vec![line.to_owned()])], ..FakeHost::default() };
     let host =
         Arc::new(refused("error: podSubnet: Invalid value: \"10.0.0.0/30\": the size of pod subnet is too small"));
@@ -11,7 +11,7 @@ async fn a_configuration_that_kubeadm_refuses_fails_the_step_before_anything_is_
     let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
     assert!(failure.clean && failure.cause == Cause::InvalidConfiguration && failure.message.contains("podSubnet"));
     assert!(host.calls().is_empty() && !host.has("/etc/kubernetes/pki/ca.key"));
-    // Before 1.26 there is no such command.
+    // The command does not exist before 1.26.
     let host = Arc::new(refused("error: unknown flag: --config"));
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     assert!(matches!(ended, Ended::Succeeded(_)) && host.calls().len() == 1);

@@ -1,9 +1,9 @@
-//! Files and images that are not what they should be.
+//! Tests for oversized, partial and wrong-architecture downloads.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn an_endless_download_stops_at_its_limit_or_before_the_disk_is_full_and_is_removed() {
+async fn endless_download_stops_at_size_or_disk_limit() {
     for (name, disk_mib, words, mib_max) in [
         ("kubeadm", 100_000, "larger than 512 MiB", 528),
         ("a.tar", 100_000, "larger than 4096 MiB", 4112),
@@ -19,7 +19,7 @@ async fn an_endless_download_stops_at_its_limit_or_before_the_disk_is_full_and_i
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_download_that_a_crash_left_is_removed_at_the_next_start() {
+async fn partial_download_is_deleted_at_startup() {
     let (host, _) = mk_machine(false);
     host.world().write(programs::PARTIAL, "half");
     take_over(host.as_ref()).await;
@@ -27,7 +27,7 @@ async fn a_download_that_a_crash_left_is_removed_at_the_next_start() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_image_for_another_architecture_fails_the_fetch_and_a_corrected_archive_replaces_it() {
+async fn wrong_architecture_image_fails_fetch_until_archive_replaces_it() {
     let (host, mut target) = mk_machine(false);
     host.world().foreign_images.insert("r/pause:3".to_owned());
     let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();

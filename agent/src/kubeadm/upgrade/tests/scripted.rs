@@ -1,5 +1,5 @@
-//! A machine in memory with as much of kubeadm, the kubelet and apt as the jobs can see. A program
-//! is a file that holds its version.
+//! An in-memory machine that simulates kubeadm, the kubelet and apt for the upgrade jobs. A binary
+//! is a file that contains its version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -34,31 +34,32 @@ pub(super) fn mk_manifest(name: &str, version: &str) -> String {
 #[derive(Default)]
 pub(super) struct World {
     pub(super) files: BTreeMap<String, String>,
-    /// Each call and each signal.
+    /// The recorded commands and signals.
     pub(super) calls: Vec<String>,
-    /// The version of the kubelet that runs.
+    /// The version of the running kubelet.
     pub(super) kubelet: Option<String>,
-    /// The images of the static Pods that run.
+    /// The images of the running static Pods.
     pub(super) running: BTreeMap<&'static str, String>,
     pub(super) images: BTreeSet<String>,
-    /// Images that are for s390x, also after a pull. An import replaces them.
+    /// Images built for s390x. A pull does not replace them, but an import does.
     pub(super) foreign_images: BTreeSet<String>,
     pub(super) held: BTreeSet<String>,
     pub(super) bindings: BTreeSet<String>,
     pub(super) cluster_version: String,
-    /// The image, the kubelet or the kubelet's settings with this text do not stay up.
+    /// The image, kubelet version or kubelet configuration that fails to start.
     pub(super) broken: String,
-    /// The Node has the annotation with the runtime's socket.
+    /// Whether the Node has the CRI socket annotation.
     pub(super) has_socket: bool,
     pub(super) has_proxy: bool,
-    /// Calls with this in them fail, with that line.
+    /// A command-line substring that makes commands fail, and the error line they print.
     pub(super) refusal: Option<(&'static str, &'static str)>,
     pub(super) silent_members: Vec<String>,
-    /// kubeadm lists no phases of `upgrade apply`, and no phase for add-ons.
+    /// Whether to simulate kubeadm before 1.32, which has no `upgrade apply` phases and no add-on
+    /// phase.
     pub(super) is_before_1_32: bool,
-    /// How many more changes the agent makes before it is dead.
+    /// The number of changes left until a simulated agent crash.
     pub(super) life: Option<usize>,
-    /// The size of the disk, on which only a download takes space.
+    /// The disk size. Only downloads use space.
     pub(super) disk_bytes: Option<u64>,
     /// The size of the download, which grows while curl fetches a URL that ends in `endless`.
     pub(super) download_bytes: u64,
@@ -80,7 +81,8 @@ impl World {
         Ok(())
     }
 
-    /// A Pod whose program still runs can't start: its port is taken.
+    /// Starts the kubelet and its static Pods. A Pod whose old process still holds its port is not
+    /// replaced.
     pub(super) fn start_kubelet(&mut self) {
         let version = self.file("/usr/bin/kubelet");
         let settings = self.file(SETTINGS);
@@ -166,7 +168,7 @@ impl World {
         }
     }
 
-    /// As apt does it, an installation lifts the hold.
+    /// Simulates `apt-get install`, which clears a package's hold.
     fn apt_get(&mut self, words: &[&str]) {
         for name in words.iter().filter_map(|word| word.strip_suffix("=1.34.3-1.1")) {
             if words.contains(&"--download-only") {
@@ -266,7 +268,7 @@ impl Host for Scripted {
         let pid = |program| self.world().running[program].bytes().map(i32::from).sum();
         running.map(|program| PodProcess { program, pid: pid(program), started_ms: 0 }).collect()
     }
-    /// An API server has watches, and outlives SIGTERM.
+    /// Simulates a signal. The API server has open watches, so it survives SIGTERM.
     fn end_pod_process(&self, process: &PodProcess, kill: bool) -> io::Result<()> {
         let mut world = self.alive()?;
         assert_eq!(world.kubelet, None, "the kubelet would start it again");
@@ -313,7 +315,7 @@ impl Host for Scripted {
         let words: Vec<&str> = call.arguments.iter().map(String::as_str).collect();
         let line = format!("{} {}", call.program, words.join(" "));
         world.calls.push(line.clone());
-        // A death after a mere look is like one before it.
+        // A crash after a read-only command is equivalent to one before it.
         if ["version", "--help", "madison", "dpkg-query"].iter().any(|word| line.contains(word)) {
             world.life = world.life.map(|left| left + 1);
         }

@@ -1,4 +1,4 @@
-//! The verifiers inside real handshakes, over memory.
+//! Tests the verifiers in real, in-memory TLS handshakes.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ struct Outcome {
     server_error: Option<Error>,
 }
 
-/// Shakes hands `time_s` after the moment of the tests, until nobody has more to say.
+/// Runs a handshake to completion with the clock set to `time_s` seconds after `NOW_S`.
 fn shake(mut client: ClientConfig, mut server: ServerConfig, time_s: u64) -> Outcome {
     client.time_provider = Arc::new(Fixed(at(time_s)));
     server.time_provider = Arc::new(Fixed(at(time_s)));
@@ -42,7 +42,7 @@ fn shake(mut client: ClientConfig, mut server: ServerConfig, time_s: u64) -> Out
         client_error: None,
         server_error: None,
     };
-    // Three flights each way are more than TLS 1.3 has.
+    // 6 rounds are more than a TLS 1.3 handshake needs.
     for _ in 0..6 {
         let mut wire = Vec::new();
         while outcome.client.wants_write() {
@@ -82,7 +82,7 @@ fn node_listener(fleet: &Fleet) -> ServerConfig {
 }
 
 #[test]
-fn a_node_and_a_server_know_each_other_over_tls_1_3_and_h2() {
+fn mutual_tls_handshake_uses_tls_1_3_and_h2() {
     let fleet = mk_fleet();
     let outcome = shake(client(&fleet, Some(fleet.identity(Role::Node, "n"))), node_listener(&fleet), 0);
     assert_eq!((&outcome.client_error, &outcome.server_error), (&None, &None));
@@ -97,7 +97,7 @@ fn a_node_and_a_server_know_each_other_over_tls_1_3_and_h2() {
 }
 
 #[test]
-fn the_enrolment_listener_asks_for_no_certificate() {
+fn enrolment_listener_requires_no_client_certificate() {
     let fleet = mk_fleet();
     let server = server_config(fleet.identity(Role::Server, "1"), None).unwrap();
     let outcome = shake(client(&fleet, None), server, 0);
@@ -106,14 +106,14 @@ fn the_enrolment_listener_asks_for_no_certificate() {
 }
 
 #[test]
-fn a_caller_without_a_certificate_stays_outside() {
+fn client_without_certificate_is_rejected() {
     let fleet = mk_fleet();
     let outcome = shake(client(&fleet, None), node_listener(&fleet), 0);
     assert_eq!(outcome.server_error, Some(Error::NoCertificatesPresented));
 }
 
 #[test]
-fn a_wrong_pin_ends_the_handshake_and_the_reason_can_be_found() {
+fn wrong_pin_fails_handshake_with_pin_mismatch() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let server = server_config(fleet.identity(Role::Server, "1"), None).unwrap();
     let outcome = shake(client(&other, None), server, 0);
@@ -126,7 +126,7 @@ fn a_wrong_pin_ends_the_handshake_and_the_reason_can_be_found() {
 }
 
 #[test]
-fn a_node_with_an_expired_certificate_is_told_by_an_alert() {
+fn expired_node_certificate_triggers_tls_alert() {
     let fleet = mk_fleet();
     let mut identity = fleet.identity(Role::Node, "n");
     let mut params = crate::testing::mk_leaf_params(Role::Node, "n");
@@ -141,7 +141,7 @@ fn a_node_with_an_expired_certificate_is_told_by_an_alert() {
 }
 
 #[test]
-fn an_operator_is_not_let_in_at_the_nodes_listener() {
+fn user_certificate_is_rejected_by_node_listener() {
     let fleet = mk_fleet();
     let operator = fleet.identity(Role::Operator, "o");
     let outcome = shake(client(&fleet, Some(operator)), node_listener(&fleet), 0);
@@ -150,7 +150,7 @@ fn an_operator_is_not_let_in_at_the_nodes_listener() {
 }
 
 #[test]
-fn a_thief_with_a_certificate_but_not_its_key_is_refused_before_it_calls() {
+fn identity_with_mismatched_key_is_rejected() {
     let fleet = mk_fleet();
     let mut stolen = fleet.identity(Role::Server, "1");
     stolen.key = fleet.identity(Role::Server, "1").key;
@@ -158,7 +158,7 @@ fn a_thief_with_a_certificate_but_not_its_key_is_refused_before_it_calls() {
 }
 
 #[test]
-fn a_replaced_identity_is_shown_in_the_next_handshake() {
+fn replaced_identity_is_used_in_next_handshake() {
     let fleet = mk_fleet();
     let cell = Arc::new(IdentityCell::new(fleet.identity(Role::Server, "1")).unwrap());
     let before = cell.peer();
@@ -179,7 +179,7 @@ fn a_replaced_identity_is_shown_in_the_next_handshake() {
 }
 
 #[test]
-fn a_private_key_does_not_print() {
+fn identity_debug_redacts_private_key() {
     let fleet = mk_fleet();
     let identity = fleet.identity(Role::Server, "1");
     assert_eq!(format!("{identity:?}"), r#"TlsIdentity { chain: 3, key: "[redacted]" }"#);

@@ -10,7 +10,7 @@ fn listener(fleet: &Fleet, role: Role) -> RoleVerifier {
 }
 
 #[test]
-fn each_listener_admits_its_own_role_and_no_other() {
+fn listener_accepts_only_its_own_role() {
     let fleet = mk_fleet();
     for listening in Role::ALL {
         for calling in Role::ALL {
@@ -26,7 +26,7 @@ fn each_listener_admits_its_own_role_and_no_other() {
 }
 
 #[test]
-fn an_identity_of_another_role_from_the_right_intermediate_is_refused() {
+fn wrong_role_from_trusted_intermediate_is_rejected() {
     let fleet = mk_fleet();
     let leaf = mk_leaf(&mk_leaf_params(Role::Operator, "o"), &fleet.node);
     let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
@@ -34,7 +34,7 @@ fn an_identity_of_another_role_from_the_right_intermediate_is_refused() {
 }
 
 #[test]
-fn a_leaf_of_the_root_itself_does_not_lead_up_to_the_intermediate() {
+fn leaf_signed_directly_by_root_is_rejected() {
     let fleet = mk_fleet();
     let leaf = mk_leaf(&mk_leaf_params(Role::Node, "n"), &fleet.root);
     let error = listener(&fleet, Role::Node).check(&leaf.der, now()).unwrap_err();
@@ -42,20 +42,20 @@ fn a_leaf_of_the_root_itself_does_not_lead_up_to_the_intermediate() {
 }
 
 #[test]
-fn an_intermediate_of_the_same_name_in_another_fleet_is_no_anchor() {
+fn same_named_intermediate_of_other_fleet_is_rejected() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let error = listener(&fleet, Role::Node).check(&other.leaf(Role::Node, "n").der, now()).unwrap_err();
     assert!(matches!(error, VerifyError::Chain { .. }), "{error}");
 }
 
 #[test]
-fn the_intermediate_itself_is_not_let_in() {
+fn intermediate_is_rejected_as_client_certificate() {
     let fleet = mk_fleet();
     assert!(listener(&fleet, Role::Node).check(fleet.node.der(), now()).is_err());
 }
 
 #[test]
-fn the_fleet_id_is_mandatory() {
+fn wrong_fleet_id_is_rejected() {
     let fleet = mk_fleet();
     let mut params = mk_leaf_params(Role::Node, "n");
     params.subject_alt_names = vec![uri("spiffe://other/node/n")];
@@ -65,7 +65,7 @@ fn the_fleet_id_is_mandatory() {
 }
 
 #[test]
-fn a_client_without_the_client_usage_is_refused() {
+fn missing_client_auth_usage_is_rejected() {
     let fleet = mk_fleet();
     for usages in [vec![], vec![ExtendedKeyUsagePurpose::ServerAuth], vec![ExtendedKeyUsagePurpose::Any]] {
         let mut params = mk_leaf_params(Role::Node, "n");
@@ -77,7 +77,7 @@ fn a_client_without_the_client_usage_is_refused() {
 }
 
 #[test]
-fn two_identities_are_nobody() {
+fn certificate_with_two_identities_is_rejected() {
     let fleet = mk_fleet();
     let mut params = mk_leaf_params(Role::Node, "n");
     params.subject_alt_names.push(uri(&format!("spiffe://{FLEET}/node/m")));
@@ -87,7 +87,7 @@ fn two_identities_are_nobody() {
 }
 
 #[test]
-fn an_expired_leaf_is_refused_whenever_its_intermediate_ends() {
+fn leaf_expiry_is_checked_but_intermediate_expiry_is_not() {
     let fleet = mk_fleet();
     let day = 24 * 3600;
     let leaf = fleet.leaf(Role::Node, "n");
@@ -97,13 +97,13 @@ fn an_expired_leaf_is_refused_whenever_its_intermediate_ends() {
     let short = mk_intermediate(&fleet.root, Role::Node, 1);
     let leaf = mk_leaf(&mk_leaf_params(Role::Node, "n"), &short);
     let verifier = RoleVerifier::new(Role::Node, FLEET, vec![short.der().clone()]).unwrap();
-    // It was certified anew under its key by then.
+    // By then, the intermediate would have been reissued with the same key.
     verifier.check(&leaf.der, at(3601)).unwrap();
     assert!(verifier.check(&leaf.der, at(day + 1)).is_err());
 }
 
 #[test]
-fn both_intermediates_of_a_rotation_admit_and_the_better_reason_is_told() {
+fn rotation_accepts_both_intermediates_and_reports_specific_error() {
     let fleet = mk_fleet();
     let next = mk_intermediate(&fleet.root, Role::Node, 1000);
     let both = vec![fleet.node.der().clone(), next.der().clone()];
@@ -119,7 +119,7 @@ fn both_intermediates_of_a_rotation_admit_and_the_better_reason_is_told() {
 }
 
 #[test]
-fn a_listener_without_a_usable_anchor_is_not_made() {
+fn verifier_requires_valid_anchor() {
     let fleet = mk_fleet();
     let make = |anchors| RoleVerifier::new(Role::Node, FLEET, anchors).unwrap_err();
     assert_eq!(make(vec![]), VerifyError::NoAnchor);
@@ -128,14 +128,14 @@ fn a_listener_without_a_usable_anchor_is_not_made() {
 }
 
 #[test]
-fn a_record_stands_for_the_signature_and_for_nothing_else() {
+fn recorded_certificate_skips_only_signature_check() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let (listener, ours) = (listener(&fleet, Role::Node), fleet.node.der());
     let check = |shown: &CertificateDer<'_>, recorded: [&[u8]; 2], now| {
         let key = crate::Pin::of_certificate(shown).unwrap();
         listener.check_with_record(shown, now, |asked, chain| *asked == key && chain == recorded)
     };
-    // Its signature is wrong here, so only the record can let it in.
+    // This signature is invalid here, so only the record can make the certificate pass.
     let foreign = other.leaf(Role::Node, "n").der;
     assert!(check(&foreign, [&foreign, ours], now()).is_ok());
     assert!(check(&foreign, [&foreign, other.node.der()], now()).is_err(), "that intermediate is no anchor");

@@ -18,7 +18,7 @@ fn pinned(fleet: &Fleet) -> ServerVerifier {
     ServerVerifier::new(Anchor::Pin(pin_of(&fleet.root)))
 }
 
-/// Both verifiers of `fleet`: by the pin, and by the root itself.
+/// Returns 2 verifiers for `fleet`: one anchored on the pin and one on the root certificate.
 fn verifiers(fleet: &Fleet) -> [ServerVerifier; 2] {
     [pinned(fleet), ServerVerifier::new(Anchor::Root(fleet.root.der().clone()))]
 }
@@ -28,7 +28,7 @@ fn is_chain_error(result: Result<crate::Peer, VerifyError>) -> bool {
 }
 
 #[test]
-fn a_server_of_the_pinned_fleet_is_believed() {
+fn server_of_pinned_fleet_is_accepted() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     for verifier in verifiers(&fleet) {
@@ -41,9 +41,9 @@ fn a_server_of_the_pinned_fleet_is_believed() {
     }
 }
 
-/// Its certificate may live for hours yet.
+/// A removed server's certificate may remain valid for hours.
 #[test]
-fn a_server_that_was_removed_is_refused_and_the_others_are_not() {
+fn only_removed_server_is_rejected() {
     let fleet = mk_fleet();
     for verifier in verifiers(&fleet) {
         let verifier = verifier.refusing(["2".to_owned()]);
@@ -54,7 +54,7 @@ fn a_server_that_was_removed_is_refused_and_the_others_are_not() {
 }
 
 #[test]
-fn the_order_of_the_certificates_after_the_leaf_does_not_matter() {
+fn chain_order_after_leaf_is_ignored() {
     let fleet = mk_fleet();
     let mut rest = fleet.rest();
     rest.reverse();
@@ -62,14 +62,14 @@ fn the_order_of_the_certificates_after_the_leaf_does_not_matter() {
 }
 
 #[test]
-fn the_true_root_appended_to_a_forged_chain_proves_nothing() {
+fn forged_chain_with_real_root_appended_is_rejected() {
     let (fleet, thief) = (mk_fleet(), mk_fleet());
     let forged = thief.leaf(Role::Server, "1");
     let rest = [thief.server.der().clone(), thief.root.der().clone(), fleet.root.der().clone()];
     for verifier in verifiers(&fleet) {
         assert!(is_chain_error(verifier.check(&forged.der, &rest, now())));
     }
-    // The true intermediate as well: its key did not sign the leaf.
+    // Adding the real intermediate does not help, because it did not sign the leaf.
     let rest = [fleet.server.der().clone(), fleet.root.der().clone()];
     for verifier in verifiers(&fleet) {
         assert!(is_chain_error(verifier.check(&forged.der, &rest, now())));
@@ -77,7 +77,7 @@ fn the_true_root_appended_to_a_forged_chain_proves_nothing() {
 }
 
 #[test]
-fn a_root_with_the_true_name_and_another_key_is_not_the_pinned_one() {
+fn root_with_same_name_and_different_key_is_rejected() {
     let fleet = mk_fleet();
     let fake_root = mk_root("fleet root");
     let fake = mk_intermediate(&fake_root, Role::Server, 1000);
@@ -91,7 +91,7 @@ fn a_root_with_the_true_name_and_another_key_is_not_the_pinned_one() {
 }
 
 #[test]
-fn a_chain_without_its_root_cannot_match_a_pin_and_says_so() {
+fn chain_without_root_reports_pin_mismatch() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let error = pinned(&fleet).check(&leaf.der, &[fleet.server.der().clone()], now()).unwrap_err();
@@ -100,13 +100,13 @@ fn a_chain_without_its_root_cannot_match_a_pin_and_says_so() {
 }
 
 #[test]
-fn a_root_that_was_made_anew_under_its_key_is_the_root_that_was_known() {
+fn root_reissued_with_same_key_is_accepted() {
     let fleet = mk_fleet();
     let mut params = mk_params("fleet root", 100_000);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
     let key = KeyPair::try_from(fleet.root.key().serialize_der()).unwrap();
     let anew = Authority::self_signed(params, key).unwrap();
-    // Long after the end of the one that is known.
+    // Long after the original root has expired.
     let (at, hours) = (at(2_000 * 3600), 3_000);
     let server = mk_intermediate(&anew, Role::Server, hours);
     let mut params = mk_leaf_params(Role::Server, "1");
@@ -120,7 +120,7 @@ fn a_root_that_was_made_anew_under_its_key_is_the_root_that_was_known() {
 }
 
 #[test]
-fn a_pin_of_the_intermediate_is_refused_with_the_fix() {
+fn pin_of_intermediate_is_rejected() {
     let fleet = mk_fleet();
     let wanted = pin_of(&fleet.server);
     for anchor in [Anchor::Pin(wanted), Anchor::Root(fleet.server.der().clone())] {
@@ -130,7 +130,7 @@ fn a_pin_of_the_intermediate_is_refused_with_the_fix() {
 }
 
 #[test]
-fn a_root_that_differs_from_the_known_one_must_be_signed_by_its_own_key() {
+fn pinned_root_must_be_self_signed() {
     let fleet = mk_fleet();
     let mut params = mk_params("fleet root", 100_000);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
@@ -143,7 +143,7 @@ fn a_root_that_differs_from_the_known_one_must_be_signed_by_its_own_key() {
 }
 
 #[test]
-fn two_roots_with_the_pinned_key_are_ambiguous() {
+fn two_roots_with_pinned_key_are_ambiguous() {
     let fleet = mk_fleet();
     let mut params = mk_params("fleet root", 2000);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -155,7 +155,7 @@ fn two_roots_with_the_pinned_key_are_ambiguous() {
 }
 
 #[test]
-fn a_pinned_key_whose_certificate_is_no_authority_is_no_anchor() {
+fn pinned_non_ca_certificate_is_rejected() {
     let fleet = mk_fleet();
     let not_ca = mk_params("fleet root", 1000).self_signed(fleet.root.key()).unwrap();
     let rest = [fleet.server.der().clone(), not_ca.der().clone()];
@@ -164,7 +164,7 @@ fn a_pinned_key_whose_certificate_is_no_authority_is_no_anchor() {
 }
 
 #[test]
-fn a_self_signed_leaf_with_the_pinned_key_is_no_server() {
+fn self_signed_leaf_with_pinned_key_is_rejected() {
     let fleet = mk_fleet();
     let leaf = mk_leaf_params(Role::Server, "1").self_signed(fleet.root.key()).unwrap();
     assert!(pinned(&fleet).check(leaf.der(), &[], now()).is_err());
@@ -172,7 +172,7 @@ fn a_self_signed_leaf_with_the_pinned_key_is_no_server() {
 }
 
 #[test]
-fn a_leaf_of_the_root_itself_is_refused() {
+fn leaf_signed_directly_by_root_is_rejected() {
     let fleet = mk_fleet();
     let leaf = mk_leaf(&mk_leaf_params(Role::Server, "1"), &fleet.root);
     for verifier in verifiers(&fleet) {
@@ -182,22 +182,21 @@ fn a_leaf_of_the_root_itself_is_refused() {
 }
 
 #[test]
-fn a_certificate_of_another_role_never_passes_for_a_server() {
+fn other_roles_cannot_impersonate_server() {
     let fleet = mk_fleet();
     for role in [Role::Node, Role::Operator] {
         let rest = [fleet.issuer(role).der().clone(), fleet.root.der().clone()];
         for verifier in verifiers(&fleet) {
-            // As it is.
+            // An unmodified certificate of that role.
             let error = verifier.check(&fleet.leaf(role, "n").der, &rest, now()).unwrap_err();
             assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });
-            // With a server's identity and usages in it, should that intermediate ever sign such a
-            // thing.
+            // A server's identity and usages, wrongly signed by that role's intermediate.
             let leaf = mk_leaf(&mk_leaf_params(Role::Server, "1"), fleet.issuer(role));
             let error = verifier.check(&leaf.der, &rest, now()).unwrap_err();
             assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });
         }
     }
-    // A node's identity that the server intermediate signed for serving.
+    // A node's identity with server usage, signed by the server intermediate.
     let mut params = mk_leaf_params(Role::Node, "n");
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     let leaf = mk_leaf(&params, &fleet.server);
@@ -206,7 +205,7 @@ fn a_certificate_of_another_role_never_passes_for_a_server() {
 }
 
 #[test]
-fn a_leaf_that_signs_another_leaf_is_no_authority() {
+fn leaf_cannot_act_as_ca() {
     let fleet = mk_fleet();
     let key = KeyPair::generate().unwrap();
     let middle_params = mk_leaf_params(Role::Server, "1");
@@ -219,7 +218,7 @@ fn a_leaf_that_signs_another_leaf_is_no_authority() {
 }
 
 #[test]
-fn a_missing_or_other_usage_is_refused() {
+fn missing_server_auth_usage_is_rejected() {
     let fleet = mk_fleet();
     for usages in [vec![], vec![ExtendedKeyUsagePurpose::ClientAuth], vec![ExtendedKeyUsagePurpose::Any]] {
         let mut params = mk_leaf_params(Role::Server, "1");
@@ -231,7 +230,7 @@ fn a_missing_or_other_usage_is_refused() {
 }
 
 #[test]
-fn an_expired_or_future_leaf_is_refused() {
+fn expired_or_not_yet_valid_leaf_is_rejected() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let day = 24 * 3600;
@@ -246,7 +245,7 @@ fn an_expired_or_future_leaf_is_refused() {
 }
 
 #[test]
-fn who_only_wants_to_be_seen_knows_its_fleet_by_any_clock_and_no_stranger() {
+fn at_any_time_ignores_clock_but_rejects_other_fleets() {
     let (fleet, stranger) = (mk_fleet(), mk_fleet());
     let (leaf, other) = (fleet.leaf(Role::Server, "1"), stranger.leaf(Role::Server, "1"));
     let verifier = pinned(&fleet).at_any_time();
@@ -261,7 +260,7 @@ fn who_only_wants_to_be_seen_knows_its_fleet_by_any_clock_and_no_stranger() {
 }
 
 #[test]
-fn nobody_is_told_to_set_a_clock_by_a_stranger() {
+fn clock_error_is_reported_only_for_trusted_chain() {
     let (fleet, stranger) = (mk_fleet(), mk_fleet());
     let mut params = mk_leaf_params(Role::Server, "1");
     params.not_before += time::Duration::hours(2);
@@ -272,7 +271,7 @@ fn nobody_is_told_to_set_a_clock_by_a_stranger() {
 }
 
 #[test]
-fn an_expired_intermediate_or_root_is_refused() {
+fn expired_intermediate_or_root_is_rejected() {
     let root = mk_root("fleet root");
     let short = mk_intermediate(&root, Role::Server, 1);
     let leaf = mk_leaf(&mk_leaf_params(Role::Server, "1"), &short);
@@ -293,7 +292,7 @@ fn an_expired_intermediate_or_root_is_refused() {
 }
 
 #[test]
-fn an_identity_that_is_missing_or_double_is_nobody() {
+fn missing_or_duplicate_identity_is_rejected() {
     let fleet = mk_fleet();
     let mut params = mk_leaf_params(Role::Server, "1");
     params.subject_alt_names.push(uri("spiffe://other/server/1"));
@@ -307,7 +306,7 @@ fn an_identity_that_is_missing_or_double_is_nobody() {
 }
 
 #[test]
-fn another_fleet_id_or_server_id_is_refused_when_one_is_expected() {
+fn unexpected_fleet_or_server_id_is_rejected() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let error = pinned(&fleet).expecting_fleet("restored").check(&leaf.der, &fleet.rest(), now()).unwrap_err();
@@ -317,7 +316,7 @@ fn another_fleet_id_or_server_id_is_refused_when_one_is_expected() {
 }
 
 #[test]
-fn a_chain_that_is_too_long_or_unreadable_is_refused() {
+fn oversized_or_malformed_chain_is_rejected() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let many = vec![fleet.server.der().clone(); 8];

@@ -1,4 +1,4 @@
-//! Every command, with every global option.
+//! Tests of every command with every global option.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ fn parse_line(line: &str) -> Result<Cli, clap::Error> {
     parse(line.split_whitespace())
 }
 
-/// Lists the examples of the help as pairs of command name and command line. Each command has one.
+/// Returns the help examples as (command name, command line) pairs. Every command has at least one.
 fn examples() -> Vec<(String, String)> {
     let example = |line: &str| {
         let words: Vec<&str> = line.split_whitespace().take_while(|word| !["|", ">", "#"].contains(word)).collect();
@@ -19,8 +19,8 @@ fn examples() -> Vec<(String, String)> {
     include_str!("../examples.txt").lines().map(example).collect()
 }
 
-/// Checks that, with `option` added, exactly the `expected` commands have an example with that
-/// outcome.
+/// Asserts that exactly the `expected` commands have an example that accepts `option` (or rejects
+/// it, if `is_accepted` is false).
 #[track_caller]
 fn check(option: &str, is_accepted: bool, expected: &str) {
     let flag = option.split(' ').next().unwrap();
@@ -39,7 +39,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 }
 
 #[test]
-fn only_commands_that_select_by_cluster_accept_it() {
+fn cluster_option_is_accepted_only_where_it_selects() {
     let selecting = "describe, events, get, job list, job order, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, \
         node retry, node skip, node uncordon, node unlock, permit free, permit list, token create, token list, wait";
@@ -47,7 +47,7 @@ fn only_commands_that_select_by_cluster_accept_it() {
 }
 
 #[test]
-fn commands_that_call_no_server_refuse_the_options_of_a_client() {
+fn offline_commands_reject_client_options() {
     let without_config = "backup verify, cluster import, completion, help, manual, pin, demo, server init";
     let without_context = format!(
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
@@ -62,7 +62,7 @@ fn commands_that_call_no_server_refuse_the_options_of_a_client() {
 }
 
 #[test]
-fn commands_refuse_output_options_that_they_do_not_implement() {
+fn commands_reject_unsupported_output_options() {
     let without_console = "manual, demo, serve, server init, server join, storage lead-alone";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
@@ -75,7 +75,7 @@ fn commands_refuse_output_options_that_they_do_not_implement() {
 }
 
 #[test]
-fn an_option_is_refused_if_the_other_arguments_leave_it_without_effect() {
+fn option_without_effect_is_rejected() {
     for (line, option) in [
         ("operator add team --role administer --to team", "--cluster dev"),
         ("cluster delete prod", "--cluster dev"),

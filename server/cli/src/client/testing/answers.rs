@@ -1,4 +1,4 @@
-//! What the handlers of the fake server share.
+//! Helpers shared by the fake server's handlers.
 
 use super::*;
 
@@ -28,7 +28,7 @@ impl Fake {
         self.0.lock().unwrap()
     }
 
-    /// Everything a handler needs, or the refusal that was ordered.
+    /// Counts a call and locks the state, or returns the error configured in `refuse`.
     pub(super) fn asked(&self) -> Result<MutexGuard<'_, World>, Refusal> {
         let mut world = self.world();
         world.calls += 1;

@@ -1,4 +1,4 @@
-//! A watch of the test's world. It knows no revision, so each begins with the whole list.
+//! The fake server's watch. It does not track revisions, so every watch starts with a full list.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

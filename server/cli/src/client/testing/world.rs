@@ -1,17 +1,17 @@
-//! What the server of a test knows, and what it was asked.
+//! The state of the fake server.
 
 use muster_proto::admin::v1::*;
 use tonic::{Response, Status as Refusal};
 
 type MakeBackup = fn(&[u8]) -> Vec<BackupPart>;
 
-/// What the server knows, and what it was asked.
+/// The resources that the fake server serves and the requests that it has received.
 #[derive(Default)]
 pub(crate) struct World {
     pub(crate) status: Status,
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) nodes: Vec<Node>,
-    /// Nodes that change, one after the other, once a watch has sent its list.
+    /// Node updates applied one at a time after a watch has sent its initial list.
     pub(crate) moves: Vec<Node>,
     pub(crate) tokens: Vec<Token>,
     pub(crate) permits: Vec<Permit>,
@@ -21,11 +21,11 @@ pub(crate) struct World {
     pub(crate) authorities: Authorities,
     pub(crate) applied: ApplyClusterResponse,
     pub(crate) applications: Vec<ApplyClusterRequest>,
-    /// Calls so far.
+    /// Number of calls received.
     pub(crate) calls: u32,
-    /// Answer every call with this.
+    /// If set, the error returned for every call.
     pub(crate) refuse: Option<Refusal>,
-    /// Changing requests, in order, as `action detail`.
+    /// Mutating requests received, in order, formatted as `action detail`.
     pub(crate) changes: Vec<String>,
     pub(crate) approvals: Vec<ApproveNodeRequest>,
     pub(crate) new_tokens: Vec<CreateTokenRequest>,
@@ -38,7 +38,7 @@ pub(crate) struct World {
     pub(crate) servers: ServerList,
     pub(crate) server_requests: Vec<ListServersRequest>,
     pub(crate) new_server_tokens: Vec<CreateServerTokenRequest>,
-    /// Makes the backup that is sealed to the public key of a request.
+    /// Builds a backup encrypted to the public key in the request.
     pub(crate) backup: Option<MakeBackup>,
 }
 

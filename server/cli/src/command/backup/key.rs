@@ -1,5 +1,5 @@
-//! The key of a backup: from a file, or asked for. Never an argument, which everyone on the machine
-//! could read.
+//! Reads a backup's key from a file or a prompt. The key is never a command-line argument, because
+//! other local users could read it.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,8 @@ use crate::args::BackupKeyArgs;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
-/// A key file that was made for one backup, if any. It is removed unless that backup is written.
+/// Guard for a key file created for one backup. It deletes the file on drop unless the backup was
+/// written.
 #[derive(Debug)]
 pub(super) struct NewKeyFile(Option<PathBuf>);
 
@@ -23,13 +24,13 @@ impl NewKeyFile {
 
 impl Drop for NewKeyFile {
     fn drop(&mut self) {
-        // If it stays, it is only a key that opens nothing.
+        // A failed removal is harmless, because the key decrypts nothing.
         let _removed = self.0.take().map(std::fs::remove_file);
     }
 }
 
-/// For a backup that is about to be made: a key file that is missing is made, a passphrase is asked
-/// for twice.
+/// Returns the key for a new backup. Creates the key file if it is missing, and prompts for a
+/// passphrase twice.
 pub(super) fn for_new(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {
@@ -40,7 +41,7 @@ pub(super) fn for_new(args: &BackupKeyArgs, console: &mut Console) -> Result<(Ba
     }
 }
 
-/// For a backup that is there.
+/// Returns the key for an existing backup.
 pub(super) fn for_one_that_is_there(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
     given(args, console, false)
 }

@@ -27,7 +27,7 @@ impl Desk {
         self.path("fleet.muster")
     }
 
-    /// Everything in the folder.
+    /// Returns the sorted names of the files in the test directory.
     fn names(&self) -> Vec<String> {
         let names = std::fs::read_dir(self.folder.path()).unwrap();
         let mut names: Vec<_> = names.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
@@ -63,7 +63,7 @@ impl Desk {
 }
 
 #[tokio::test]
-async fn an_export_of_a_snapshot_that_ends_early_leaves_no_file() {
+async fn truncated_snapshot_export_leaves_no_file() {
     let folder = tempfile::tempdir().unwrap();
     let (file, (session, _fake)) = (folder.path().join("prod.tar"), mk_session(World::default()).await);
     let export = crate::args::SnapshotCommand::Export { name: "prod".into(), file, number: None };
@@ -95,7 +95,7 @@ fn mk_world(backup: fn(&[u8]) -> Vec<BackupPart>) -> World {
 }
 
 #[tokio::test]
-async fn a_backup_is_written_whole_and_private_and_verified_with_its_key() {
+async fn backup_is_private_and_verifies_with_its_key() {
     let desk = Desk::new();
     let (outcome, written, fake) = desk.run("backup FILE --key-file KEY", mk_world(parts)).await;
     assert_eq!(outcome, Ok(Exit::Done));
@@ -114,7 +114,7 @@ async fn a_backup_is_written_whole_and_private_and_verified_with_its_key() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_passphrase_comes_from_a_file_from_standard_input_or_from_whoever_sits_there() {
+async fn passphrase_is_read_from_file_stdin_or_prompt() {
     let desk = Desk::new();
     desk.write_passphrase("correct horse battery\nsecond line");
     desk.run("backup FILE --passphrase-file WORDS", mk_world(parts)).await.0.unwrap();
@@ -133,7 +133,7 @@ async fn a_passphrase_comes_from_a_file_from_standard_input_or_from_whoever_sits
 }
 
 #[tokio::test]
-async fn a_new_passphrase_is_typed_twice_and_long_enough() {
+async fn new_passphrase_requires_confirmation_and_minimum_length() {
     let refused = |typed: &str| key::for_new(&BackupKeyArgs::default(), &mut mk_terminal(typed).0).unwrap_err();
     assert!(refused("correct horse battery\ncorrect horse batteri\n").message.contains("differ"));
     assert!(refused("short\nshort\n").message.contains("at least 16 characters"));
@@ -148,7 +148,7 @@ async fn a_new_passphrase_is_typed_twice_and_long_enough() {
 }
 
 #[tokio::test]
-async fn what_is_there_is_never_overwritten() {
+async fn existing_file_is_never_overwritten() {
     let desk = Desk::new();
     std::fs::write(desk.backup(), "precious").unwrap();
     let (outcome, _, fake) = desk.run("backup FILE --key-file KEY", mk_world(parts)).await;
@@ -159,7 +159,7 @@ async fn what_is_there_is_never_overwritten() {
 }
 
 #[tokio::test]
-async fn a_backup_that_did_not_come_whole_leaves_nothing_behind() {
+async fn incomplete_backup_leaves_no_files() {
     for broken in [parts_cut_short, parts_for_somebody_else, |_: &[u8]| Vec::new()] {
         let desk = Desk::new();
         let (outcome, _, _) = desk.run("backup FILE --key-file KEY", mk_world(broken)).await;
@@ -171,7 +171,7 @@ async fn a_backup_that_did_not_come_whole_leaves_nothing_behind() {
 }
 
 #[tokio::test]
-async fn damage_truncation_and_what_is_no_backup_are_told_apart() {
+async fn verify_distinguishes_corrupt_truncated_and_foreign_files() {
     let desk = Desk::new();
     desk.run("backup FILE --key-file KEY", mk_world(parts)).await.0.unwrap();
     let whole = std::fs::read(desk.backup()).unwrap();

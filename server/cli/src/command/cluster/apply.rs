@@ -1,4 +1,4 @@
-//! `muster cluster apply`.
+//! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
 use muster_common::files::folder_of;
 use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse};
@@ -14,7 +14,7 @@ use crate::console::{Console, Document, plain};
 use crate::exit::{Failure, REASON_KEY};
 use crate::show;
 
-/// The answer, and the lines that were made for named nodes.
+/// The JSON and YAML output: the response plus the enrolment commands for named nodes.
 #[derive(Serialize)]
 struct Applied<'a> {
     #[serde(flatten)]
@@ -68,7 +68,8 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     Ok(())
 }
 
-/// Applies the spec. The inner error says what would be lost; the server then needs a confirmation.
+/// Applies the spec. The inner error describes a destructive change that the server requires
+/// confirmation for.
 async fn apply(
     request: &ApplyClusterRequest,
     session: &Session,

@@ -1,4 +1,4 @@
-//! `muster cluster create`.
+//! `muster cluster create`: creates a cluster with one pool per role.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use crate::client::{Session, request_id};
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
-/// What can be wrong with the arguments alone.
+/// Validates the arguments without contacting a server.
 pub(super) fn check(args: &CreateArgs) -> Result<(), Failure> {
     let subnets = [&args.pod_subnet, &args.service_subnet];
     check_settings(&args.name, &args.endpoint, &args.kubernetes, subnets)?;
@@ -28,7 +28,7 @@ fn key_algorithm(args: &CreateArgs) -> Result<Option<KeyAlgorithm>, Failure> {
     parsed.map_err(|error: UnknownWord| Failure::new(Exit::Invalid, format!("--key-algorithm: {error}")))
 }
 
-/// Checks what both create and import are given.
+/// Validates the settings common to `cluster create` and `cluster import`.
 pub(super) fn check_settings(
     name: &str,
     endpoint: &str,

@@ -1,4 +1,5 @@
-//! `muster cluster delete`: says what goes with the cluster, asks, and deletes it.
+//! `muster cluster delete`: summarises the consequences, asks for confirmation and deletes the
+//! cluster.
 
 use muster_kubeadm::rbac::renewals_command;
 use muster_proto::admin::v1::{
@@ -40,7 +41,7 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
     Ok(())
 }
 
-/// Everything that an operator loses by it, and what stays.
+/// Describes what deleting the cluster removes and what it leaves in place.
 fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
     // Pending machines have no name yet, and are not nodes of the cluster.
     let nodes: Vec<&Node> = nodes.iter().filter(|node| !node.name.is_empty()).collect();

@@ -1,4 +1,4 @@
-//! `muster cluster import`: a cluster that exists, by a kubeconfig, its PKI, or both.
+//! `muster cluster import`: imports an existing cluster from its kubeconfig, its PKI, or both.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// What can be wrong with the arguments alone.
+/// Validates the arguments without contacting a server.
 pub(super) fn check(args: &ImportArgs) -> Result<(), Failure> {
     let usage = |message: &str| Failure::new(Exit::Usage, message);
     if args.kubeconfig.is_none() {
@@ -63,10 +63,11 @@ pub(super) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     Ok(())
 }
 
-/// What kubeadm calls a cluster that has no name.
+/// kubeadm's default cluster name.
 const KUBEADMS_NAME: &str = "kubernetes";
 
-/// `muster cluster import --kubeadm`: calls no server.
+/// Converts a kubeadm configuration to a cluster file and prints it (`muster cluster import
+/// --kubeadm`). Does not contact a server.
 pub(in crate::command) fn print_cluster_file(
     path: &Path,
     name: Option<String>,
@@ -98,7 +99,7 @@ pub(in crate::command) fn print_cluster_file(
     Ok(Exit::Done)
 }
 
-/// `muster cluster credentials`: another kubeconfig for a cluster that was brought in.
+/// Replaces the kubeconfig of an imported cluster (`muster cluster credentials`).
 pub(super) async fn replace_credentials(
     args: &CredentialsArgs,
     session: &Session,
@@ -122,7 +123,8 @@ pub(super) async fn replace_credentials(
     Ok(())
 }
 
-/// The spec has no pools: the server adds the ones that the cluster supports.
+/// Builds the cluster spec from the arguments. It has no pools, because the server adds the ones
+/// that the cluster supports.
 fn spec(args: ImportArgs) -> ClusterSpec {
     let kubernetes = Kubernetes {
         version: args.kubernetes.unwrap_or_default(),
@@ -136,8 +138,8 @@ fn spec(args: ImportArgs) -> ClusterSpec {
     ClusterSpec { name: args.name.unwrap_or_default(), kubernetes, ..ClusterSpec::default() }
 }
 
-/// The current context of a kubeconfig, checked and reduced to what is needed before any of it
-/// leaves this machine.
+/// Reads and validates a kubeconfig. Only its current context is kept, so that unrelated
+/// credentials never leave this machine.
 fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, format!("{}: {}", path.display(), plain(&message)));
     let content = Zeroizing::new(read_file(path, BYTES_MAX as u64, console)?);
@@ -197,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_belongs_to_the_cluster_is_read() {
+    fn only_shared_pki_files_are_read() {
         let folder = mk_folder();
         std::fs::write(folder.path().join("apiserver.key"), "of one machine").unwrap();
         let (mut console, written) = mk_console(Format::Table);
@@ -209,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_said() {
+    fn missing_pki_files_are_reported() {
         let folder = mk_folder();
         std::fs::remove_file(folder.path().join("ca.key")).unwrap();
         std::fs::remove_file(folder.path().join("sa.key")).unwrap();
@@ -220,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_of_another_authority_never_leaves_the_machine() {
+    fn mismatched_ca_key_is_rejected_locally() {
         let folder = mk_folder();
         std::fs::copy(folder.path().join("etcd/ca.key"), folder.path().join("ca.key")).unwrap();
         let failure = read_pki(folder.path(), &mut mk_console(Format::Table).0).unwrap_err();
@@ -229,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_without_a_ca_is_no_pki() {
+    fn pki_directory_without_ca_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let failure = read_pki(folder.path(), &mut mk_console(Format::Table).0).unwrap_err();
         assert!(failure.message.contains("ca.crt"), "{failure}");

@@ -1,4 +1,4 @@
-//! Reads the files of a cluster's manifests, for the server to check and seal.
+//! Reads a cluster's manifest files, which the server then validates and seals.
 
 use std::path::Path;
 
@@ -10,10 +10,10 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// Warns of each file that names another subnet for Pods than the cluster has.
+/// Warns about each manifest whose Pod subnet differs from the cluster's.
 pub(super) fn compare(cluster: &Cluster, manifests: Option<&ManifestFiles>, console: &mut Console) {
     let mut spec = show::spec(cluster);
-    // What a dry run would have made has no id, and no defaults yet.
+    // A cluster returned by a dry run has no ID and no defaults applied yet.
     if cluster.id.is_empty() {
         subnets::add_default_of_pods(&mut spec);
     }
@@ -24,7 +24,7 @@ pub(super) fn compare(cluster: &Cluster, manifests: Option<&ManifestFiles>, cons
     }
 }
 
-/// Reads files whose paths are relative to `folder`.
+/// Reads the manifest files at `paths`, which are relative to `folder`.
 pub(super) fn read(folder: &Path, paths: &[impl AsRef<Path>], console: &mut Console) -> Result<ManifestFiles, Failure> {
     let (mut files, mut bytes) = (Vec::new(), 0);
     for path in paths.iter().map(AsRef::<Path>::as_ref) {
@@ -37,7 +37,7 @@ pub(super) fn read(folder: &Path, paths: &[impl AsRef<Path>], console: &mut Cons
         if bytes > FILES_BYTES_MAX {
             return Err(invalid("with it the files have more than 3 MiB; apply some with kubectl"));
         }
-        // Not cleaned: the cluster gets each character as it is written.
+        // Decode without normalising, so that the cluster receives the content exactly as written.
         let content = muster_common::text::decode(&content);
         files.push(ManifestFile { name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(), content });
     }

@@ -1,6 +1,5 @@
-//! Tokens for the nodes that a cluster file names: one single-use token each. They are generated
-//! here, and their hashes are sent with the file, so either all needed tokens exist afterwards or
-//! none.
+//! Single-use tokens for the named nodes of a cluster file. The CLI generates the tokens and sends
+//! their hashes in the apply request, so either all required tokens are created or none.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +15,8 @@ use crate::console::{Console, plain};
 use crate::exit::Failure;
 use crate::muster_token::MusterToken;
 
-/// A line for one machine. Holds the token, so it has no `Debug` and is wiped.
+/// The enrolment command for one machine. It contains the token, so it has no `Debug`
+/// implementation and is zeroised on drop.
 #[derive(Serialize)]
 pub(super) struct Enrolment {
     node: String,
@@ -29,16 +29,16 @@ fn expose<S: serde::Serializer>(secret: &str, serializer: S) -> Result<S::Ok, S:
     serializer.serialize_str(secret)
 }
 
-/// New tokens, of which the server takes those that are needed.
+/// Newly generated tokens. The server stores only the ones it needs.
 #[derive(Default)]
 pub(super) struct NodeTokens {
-    /// Where the machines enrol; absent without tokens.
+    /// The enrolment endpoint, or `None` if there are no tokens.
     endpoint: Option<EnrolmentEndpoint>,
     tokens: Vec<(String, Role, MusterToken)>,
 }
 
 impl NodeTokens {
-    /// Makes one for each node that is named in a pool whose admission is `bound`.
+    /// Generates a token for each named node in a pool with `bound` admission.
     pub(super) async fn make(spec: &ClusterSpec, session: &Session) -> Result<Self, Failure> {
         let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
         let made = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));
@@ -47,7 +47,7 @@ impl NodeTokens {
         Ok(Self { endpoint, tokens })
     }
 
-    /// What the server is told of them.
+    /// Returns the token IDs and hashes to send to the server.
     pub(super) fn messages(&self) -> Vec<NodeToken> {
         let message = |(node, _, token): &(String, Role, MusterToken)| NodeToken {
             node: node.clone(),
@@ -57,8 +57,8 @@ impl NodeTokens {
         self.tokens.iter().map(message).collect()
     }
 
-    /// Prints a line for each token that the server accepted. `live` maps each node to its live
-    /// token.
+    /// Prints an enrolment command for each token that the server accepted. `live` maps each node
+    /// name to the ID of its valid token.
     pub(super) fn show(
         self,
         live: &BTreeMap<String, String>,
@@ -67,7 +67,7 @@ impl NodeTokens {
         let mut taken = Vec::new();
         let Some(endpoint) = self.endpoint else { return Ok(taken) };
         for (node, role, token) in self.tokens {
-            // A node that has enrolled has none.
+            // A node that has already enrolled has no valid token.
             let Some(id) = live.get(&node) else { continue };
             if id != token.id() {
                 let (node, id) = (plain(&node), plain(id));

@@ -1,5 +1,5 @@
-//! `muster cluster rbac`: the objects that an administrator must apply if an imported cluster's
-//! kubeconfig may not.
+//! `muster cluster rbac`: prints the RBAC objects that an administrator must apply if an imported
+//! cluster's kubeconfig lacks permission to create them.
 
 use muster_kubeadm::{
     group::GroupError,
@@ -25,7 +25,7 @@ pub(super) async fn run(
     console.data(&manifests(&cluster, link)?)
 }
 
-/// One List, in JSON, which kubectl reads too.
+/// Renders the objects as a single Kubernetes `List` in JSON, which kubectl accepts.
 fn manifests(cluster: &Cluster, link: Option<&Subject>) -> Result<String, Failure> {
     let spec = show::spec(cluster);
     let approval = spec.csr_approval();
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_is_for_those_roles_that_can_join_and_approves_nothing_that_muster_does() {
+    fn rbac_depends_on_joinable_roles_and_csr_approval() {
         assert_eq!(names("no keys", "muster").len(), 4);
         assert_eq!(names("", "muster").len(), 10);
         assert_eq!(names("", "strict"), names("", "muster"));

@@ -1,5 +1,5 @@
-//! `muster cluster renew`: asks for the renewal, and follows it. The servers do the work, so it
-//! goes on if this command is ended.
+//! `muster cluster renew`: requests a certificate renewal and follows its progress. The renewal
+//! runs on the servers, so it continues if this command is interrupted.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +26,7 @@ pub(super) async fn run(
     let planes = &cluster.control_plane_certificates;
     let left: Vec<_> = planes.iter().filter(|plane| plane.renewal() != Renewal::NotDue).collect();
     let done = format!("{} of {} control planes have new certificates", planes.len() - left.len(), planes.len());
-    // Whoever forces it knows that some are down.
+    // With `--force`, the user expects some control planes to be down.
     let is_expected =
         |plane: &ControlPlaneCertificates| force && plane.renewal() == Renewal::Held && left.len() < planes.len();
     let failed = left.iter().find(|plane| plane.renewal() == Renewal::Failed);
@@ -46,7 +46,7 @@ pub(super) async fn run(
     console.answer("Cluster", &cluster, &name, &format!("{name}: {done}"))
 }
 
-/// Prints each change, until no renewal runs or is about to.
+/// Prints each change until no renewal is running or waiting.
 async fn follow(mut cluster: Cluster, session: &Session, console: &mut Console) -> Result<Cluster, Failure> {
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
     let (mut watch, mut said) = (Watch::new(&[Kind::Cluster], request), BTreeMap::new());

@@ -1,4 +1,4 @@
-//! `muster cluster snapshot`.
+//! `muster cluster snapshot`: takes, lists and exports etcd snapshots.
 
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -13,7 +13,7 @@ use crate::console::{Console, plain, stamp};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 
-/// The name of the file's content, for the error that the file exists.
+/// The noun used in the "file exists" error.
 const WHAT: &str = "export";
 
 pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {

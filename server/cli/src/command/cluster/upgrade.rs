@@ -1,5 +1,5 @@
-//! `muster cluster upgrade`, `pause` and `resume`, and the wait for an upgrade. The servers do the
-//! work, so it goes on when these commands have ended.
+//! `muster cluster upgrade`, `pause` and `resume`, and waiting for an upgrade. The upgrade runs on
+//! the servers, so it continues after these commands exit.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,8 +80,8 @@ fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
     Ok(files.into_iter().map(|(version, files)| (with_v(&version), files)).collect())
 }
 
-/// The versions to go through. Without `via`, the files name those between: of each minor version
-/// the newest.
+/// Returns the releases to upgrade through, ending with `to`. If `via` is empty, the intermediate
+/// versions are the latest patch of each minor version in `files`.
 fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Result<Vec<UpgradeRelease>, Failure> {
     let minor = |version: &str| Numbers::of(version).map(|numbers| numbers.minor);
     let mut versions: Vec<String> = via.iter().map(|version| with_v(version)).collect();
@@ -132,7 +132,7 @@ pub(super) async fn steer(
     console.answer("Cluster", &cluster, &name, &format!("{name} {done}"))
 }
 
-/// Waits until the cluster has that version and no upgrade runs, and prints each change.
+/// Waits until the cluster runs `version` and no upgrade is in progress, printing each change.
 pub(in crate::command) async fn wait(
     name: &str,
     version: &str,
@@ -172,7 +172,8 @@ pub(in crate::command) async fn wait(
     }
 }
 
-/// How the wait ends, with the rest of its sentence; `None` if it goes on.
+/// Returns the outcome of the wait (a suffix for the success message, or the failure), or `None` to
+/// keep waiting.
 fn end_of(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
     let maintenance = cluster.maintenance.clone().unwrap_or_default();
     let has_it = cluster.running_version == version;
@@ -198,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_ends_only_when_the_version_runs() {
+    fn wait_ends_only_when_target_version_is_running() {
         let mut spec = ClusterSpec::default();
         spec.kubernetes.version = "v1.34.4".into();
         let ended = ClusterUpgrade { to: "v1.34.4".into(), ended: Some(Default::default()), ..Default::default() };
@@ -213,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn the_files_name_the_versions_between_and_must_have_each() {
+    fn files_provide_intermediate_versions_and_must_cover_target() {
         let files = ["v1.32.9", "v1.33.4", "v1.33.10", "v1.34.3", "v1.35.0"];
         let files: Files = files.into_iter().map(|it| (it.to_owned(), vec![NamedFile::default()])).collect();
         let versions = |via: &[String], to: &str| {

@@ -1,4 +1,4 @@
-//! Lists of one kind of thing, in whichever format, and what changes in them.
+//! Prints resource lists and watch updates in any output format.
 
 use std::collections::BTreeMap;
 
@@ -15,49 +15,49 @@ use crate::show::{self, PoolItem};
 /// Maximum commands shown below a table, so that they do not push it off the screen.
 const NEXT_SHOWN: usize = 8;
 
-/// Something that is listed.
+/// A resource that `muster get` can list.
 pub(in crate::command) trait Item: Serialize + Clone {
-    /// Its `kind` in JSON and YAML. Empty for a type with its own `kind` field, which is always
-    /// printed in a list.
+    /// The `kind` in JSON and YAML output. Empty for a type with its own `kind` field, which is
+    /// always printed inside a list.
     const KIND: &'static str;
-    /// What a list of them is called there.
+    /// The `kind` of a list of this resource in JSON and YAML output.
     const LIST: &'static str;
-    /// Column widths for rows that come one by one.
+    /// Minimum column widths for rows that are streamed one at a time.
     const WIDTHS: &'static [u16] = &[12, 12, 14, 12, 12, 12, 6, 6];
-    /// What is watched to see it change; events have a stream of their own.
+    /// The kind to watch for changes. Events use a separate stream.
     const WATCHED: Kind = Kind::Unspecified;
 
-    /// Those that a thing of that kind stands for.
+    /// Converts a watch item into the resources that it represents.
     fn of(_: put::Item) -> Vec<Self> {
         Vec::new()
     }
 
-    /// `kind/id`.
+    /// Returns the resource's `kind/id`.
     fn name(&self) -> String;
 
-    /// What people call it: `kind/name` where it has a name beside its id.
+    /// Returns the display name: `kind/name` if the resource has a name in addition to its ID.
     fn label(&self) -> String {
         self.name()
     }
 
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table;
 
-    /// The command that an operator should run next, if any.
+    /// Returns the suggested next command, or an empty string.
     fn next(&self) -> &str {
         ""
     }
 
-    /// Whether `muster node approve --all` is meant for it.
+    /// Checks whether `muster node approve --all` applies to this resource.
     fn is_new_machine(&self) -> bool {
         false
     }
 
-    /// What an operator must read before that command, or in place of one.
+    /// Returns a note that the user should read before, or instead of, the next command.
     fn note(&self) -> Option<String> {
         None
     }
 
-    /// The labels by which it is picked.
+    /// Returns the labels that selectors match against.
     fn labels(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
     }
@@ -101,7 +101,7 @@ impl Item for Node {
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 
-    /// Those that the machine claims.
+    /// Returns the labels that the machine reports.
     fn labels(&self) -> BTreeMap<String, String> {
         self.facts.as_ref().map(|facts| facts.labels.clone()).unwrap_or_default()
     }
@@ -165,7 +165,7 @@ impl Item for Token {
         show::token_table(items, wide, now)
     }
 
-    /// Those that its machines must claim.
+    /// Returns the labels that a machine must report to use the token.
     fn labels(&self) -> BTreeMap<String, String> {
         muster_cluster::Selector::of_terms(&self.selector).map(|selector| selector.labels).unwrap_or_default()
     }
@@ -257,7 +257,8 @@ struct Items<'a, T> {
     items: &'a [T],
 }
 
-/// Shows a whole list; `single` if one thing was asked for, which is then no list in JSON and YAML.
+/// Prints a list of resources. If `single` is set, JSON and YAML output contains the item itself
+/// instead of a list.
 pub(in crate::command) fn show<T: Item>(items: &[T], single: bool, console: &mut Console) -> Result<(), Failure> {
     match (console.format, items) {
         (Format::Json | Format::Yaml, [only]) if single && !T::KIND.is_empty() => {
@@ -278,7 +279,7 @@ pub(in crate::command) fn show<T: Item>(items: &[T], single: bool, console: &mut
     }
 }
 
-/// Prints the next command for each item that waits for an operator.
+/// Prints the notes and next commands of the items that need user action.
 fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
     items.iter().filter_map(Item::note).take(NEXT_SHOWN).for_each(|note| console.say(&plain(&note)));
     let commands: Vec<&str> = items.iter().map(Item::next).filter(|next| !next.is_empty()).collect();
@@ -295,16 +296,16 @@ fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
     }
 }
 
-/// Prints things as they change: rows under one header, or one document each.
+/// Prints resources as they change, as rows under a single header or as one document each.
 #[derive(Debug, Default)]
 pub(in crate::command) struct Feed {
-    /// What was printed last of each thing, so that a stream that was opened again repeats nothing.
+    /// The last printed text of each resource, so that a reopened stream repeats nothing.
     printed: BTreeMap<String, String>,
     header: bool,
 }
 
 impl Feed {
-    /// Prints those items that are not as they were printed last.
+    /// Prints the items that changed since they were last printed.
     pub(in crate::command) fn changes<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         let mut changed = Vec::new();
         for item in items {
@@ -317,12 +318,12 @@ impl Feed {
         if changed.is_empty() { Ok(()) } else { self.print(&changed, console) }
     }
 
-    /// Forgets a thing that is gone.
+    /// Drops the cached text of a removed resource.
     pub(in crate::command) fn forget(&mut self, name: &str) {
         self.printed.remove(name);
     }
 
-    /// Prints items of which nothing has to be remembered, because they never change.
+    /// Prints items without tracking them for changes.
     pub(in crate::command) fn print<T: Item>(&mut self, items: &[T], console: &mut Console) -> Result<(), Failure> {
         match console.format {
             Format::Json | Format::Yaml => {
@@ -337,7 +338,7 @@ impl Feed {
     }
 }
 
-/// One thing on its own, as a line or a YAML document.
+/// Serialises one resource as a JSON line or a YAML document.
 fn text_of<T: Item>(item: &T, format: Format) -> Result<String, Failure> {
     let items = Items { items: std::slice::from_ref(item) };
     match (format, T::KIND) {

@@ -1,8 +1,8 @@
-//! The certificate that kubectl asks for. Its key is made here and is sent to no server.
+//! The kubectl credential plugin. The private key is generated locally and never sent to a server.
 //!
-//! Both are kept in a file beside the operator's own key, so that kubectl neither waits for the
-//! fleet each time nor fails while the fleet is away. All times in that file are by this machine's
-//! clock, so it does not matter how far that is from the servers'.
+//! The certificate and key are cached in a file next to the user's own key, so that kubectl does
+//! not contact the fleet on every call and keeps working while the fleet is unreachable. All cached
+//! times use the local clock, so clock skew against the servers does not matter.
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -23,20 +23,20 @@ use crate::console::{Console, span};
 use crate::context::Context;
 use crate::exit::{Exit, Failure};
 
-/// The version of kubectl's protocol for `exec` entries.
+/// The API version of kubectl's `exec` credential protocol.
 pub(super) const API_VERSION: &str = "client.authentication.k8s.io/v1";
 
-/// How long kubectl is held up for a renewal while the old certificate still works.
+/// Timeout for a renewal while the old certificate is still valid.
 const RENEWED_WITHIN: Duration = Duration::from_secs(3);
-/// After a renewal has failed, the next one waits this long, in seconds.
+/// Delay in seconds before retrying a failed renewal.
 const PAUSE_S: i64 = 60;
 
-/// A certificate with its key. Times are seconds since 1970.
+/// A cached certificate and its key. Times are Unix timestamps in seconds.
 #[derive(Serialize, Deserialize)]
 struct Cached {
-    /// Fingerprint of the operator's key. Another key may have another role.
+    /// Fingerprint of the user's key. A different key may have a different role.
     operator: String,
-    /// The lifetime that was asked for, in seconds; 0: the default.
+    /// The requested lifetime in seconds, or 0 for the default.
     ttl_s: u32,
     certificate: String,
     key: String,
@@ -52,13 +52,14 @@ impl Drop for Cached {
 }
 
 impl Cached {
-    /// If the clock was set back, the certificate's age is not known.
+    /// Checks that the certificate is not yet due for renewal. Returns false if the clock was set
+    /// back, because its age is then unknown.
     fn is_fresh(&self, now_s: i64) -> bool {
         (self.got_s..self.renew_s.min(self.end_s)).contains(&now_s)
     }
 
     fn exec_credential(&self) -> Zeroizing<String> {
-        // kubectl runs this program again at that time, which leaves room for the renewal.
+        // kubectl runs the plugin again at this time, which leaves time to renew before expiry.
         let ask_again = Timestamp::from_second(self.renew_s.min(self.end_s)).unwrap_or_default();
         let status = json!({
             "clientCertificateData": self.certificate,
@@ -69,7 +70,7 @@ impl Cached {
     }
 }
 
-/// Where certificates for one cluster come from.
+/// Fetches and caches the client certificates for one cluster.
 pub(super) struct Source<'a> {
     pub(super) context: &'a Context,
     pub(super) session: &'a Session,
@@ -79,14 +80,14 @@ pub(super) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Prints an `ExecCredential`: the cached certificate, or a new one if that is due.
+    /// Prints an `ExecCredential` with the cached certificate, renewing it first if it is due.
     pub(super) async fn print(&self, console: &mut Console) -> Result<(), Failure> {
         if let Some(cached) = self.read().filter(|cached| cached.is_fresh(now_s())) {
             return console.data(&cached.exec_credential());
         }
         let _turn = self.lock();
         let cached = match self.read().filter(|cached| now_s() < cached.end_s) {
-            // Another kubectl has renewed it meanwhile.
+            // Another kubectl process renewed it while this one waited for the lock.
             Some(cached) if cached.is_fresh(now_s()) => cached,
             Some(old) => self.renew_or_keep(old, console).await,
             None => self.fetch(Bindings::Unspecified).await.map_err(without_certificate)?.0,
@@ -94,7 +95,7 @@ impl Source<'_> {
         console.data(&cached.exec_credential())
     }
 
-    /// Gets a new certificate now, and caches it.
+    /// Fetches a new certificate and caches it.
     pub(super) async fn renew(&self, bindings: Bindings) -> Result<ClusterCertificate, Failure> {
         let _turn = self.lock();
         Ok(self.fetch(bindings).await?.1)
@@ -125,7 +126,7 @@ impl Source<'_> {
         let issued =
             self.session.call(async |mut client| client.issue_cluster_certificate(request.clone()).await).await?;
         let [at_s, until_s] = [&issued.server_time, &issued.not_after].map(|at| at.as_ref().map_or(0, |at| at.seconds));
-        // One second less, because all these times are rounded down.
+        // Subtract 1 second, because all these times are rounded down.
         let (got_s, left_s) = (now_s(), until_s.saturating_sub(at_s).clamp(1, i64::from(u32::MAX)) - 1);
         let cached = Cached {
             operator: self.operator()?,
@@ -158,15 +159,16 @@ impl Source<'_> {
         (cached.ttl_s == self.ttl_s() && self.operator().ok()? == cached.operator).then_some(cached)
     }
 
-    /// The folder may be read-only, as in a pipeline. Each kubectl then gets its own certificate.
+    /// Writes the cache, ignoring errors. The directory may be read-only, as in CI; each kubectl
+    /// call then fetches its own certificate.
     fn write(&self, cached: &Cached) {
         if let Ok(text) = serde_json::to_vec(cached).map(Zeroizing::new) {
             let _ = files::replace(&self.path(), 0o600, &text);
         }
     }
 
-    /// Makes parallel calls take turns until the result is dropped, so that only one asks the
-    /// fleet. The lock is on the operator's key, because the cache's own file is replaced.
+    /// Serialises concurrent calls until the result is dropped, so that only one contacts the
+    /// fleet. Locks the user's key file, because the cache file is replaced on write.
     fn lock(&self) -> Option<File> {
         File::open(&self.context.key).ok().filter(|file| file.lock().is_ok())
     }
@@ -177,7 +179,7 @@ fn now_s() -> i64 {
     Timestamp::now().as_second()
 }
 
-/// kubectl shows this between its own messages, so it says who speaks.
+/// Prefixes the error with its origin, because kubectl prints it among its own messages.
 fn without_certificate(mut failure: Failure) -> Failure {
     failure.message = format!("muster got no certificate for kubectl: {}", failure.message);
     let next = match failure.exit {
@@ -185,6 +187,6 @@ fn without_certificate(mut failure: Failure) -> Failure {
         Exit::NotAllowed => "ask an administrator of the fleet",
         _ => "muster doctor; without the fleet, /etc/kubernetes/admin.conf of a control plane still works",
     };
-    // The usual advice is about options that nobody can give kubectl.
+    // Replace the default hint, which refers to options that cannot be passed through kubectl.
     failure.with_next(next)
 }

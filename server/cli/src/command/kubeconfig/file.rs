@@ -1,5 +1,5 @@
-//! Adds one cluster to the user's kubeconfig. Everything else in it stays, except comments, which
-//! kubectl does not keep either.
+//! Merges one cluster into the user's kubeconfig. All other content is preserved except comments,
+//! which kubectl also drops.
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -22,14 +22,15 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
     let failed = |why: String| {
         Failure::new(Exit::Failed, format!("{} was left as it is: {why}", path.display())).with_next(instead)
     };
-    // `sudo -E` keeps the user's HOME. That user could read neither root's file nor the credentials that it names.
+    // `sudo -E` keeps the user's HOME. That user could read neither a root-owned kubeconfig nor the
+    // credentials it refers to.
     let owner = path.ancestors().find_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.uid());
     if environment.is_sudo && owner.is_some_and(|owner| owner != 0) {
         let next = "run it as that user with their own operator (muster operator add), or write root's kubeconfig: sudo muster kubeconfig";
         return Err(failed("it belongs to another user".to_owned()).with_next(next));
     }
     files::make_directory(files::folder_of(&path), 0o700).map_err(|error| failed(error.to_string()))?;
-    // kubectl locks the file in this way while it writes.
+    // kubectl uses the same lock file while it writes.
     let lock = PathBuf::from(format!("{}.lock", path.display()));
     File::create_new(&lock).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => {
@@ -44,7 +45,7 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
 }
 
 fn rewrite(path: &Path, own: &Value) -> Result<(), String> {
-    // A symbolic link stays one.
+    // Resolve symlinks, so that the target is replaced and the link is preserved.
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let text = match fs::metadata(&path) {
         Ok(found) if found.is_file() => fs::read_to_string(&path).map_err(|error| error.to_string())?,
@@ -57,7 +58,8 @@ fn rewrite(path: &Path, own: &Value) -> Result<(), String> {
     files::replace(&path, 0o600, text.as_bytes()).map_err(|error| error.to_string())
 }
 
-/// `None` if `text` is no kubeconfig. The parser's words are dropped, because they may quote a key.
+/// Merges `own` into the kubeconfig in `text`. Returns `None` if `text` is not a kubeconfig. Parse
+/// errors are discarded, because they may quote a private key.
 fn merged(text: &str, own: &Value) -> Option<Value> {
     let mut documents: Vec<Value> = serde_saphyr::from_multiple(text).ok()?;
     let Some(mut config) = documents.pop().filter(|config| !config.is_null()) else { return Some(own.clone()) };
@@ -75,7 +77,7 @@ fn merged(text: &str, own: &Value) -> Option<Value> {
             entries.push(new);
             continue;
         };
-        // The user has chosen these, and Muster has nothing to say about them.
+        // Preserve these user settings, which Muster does not manage.
         for (part, field) in [("context", "namespace"), ("cluster", "proxy-url")] {
             if let Some(chosen) = old[part].get(field) {
                 new[part][field] = chosen.clone();
@@ -89,7 +91,7 @@ fn merged(text: &str, own: &Value) -> Option<Value> {
     Some(config)
 }
 
-/// A kubeconfig as text, with long values on one line as kubectl writes them.
+/// Serialises a kubeconfig as YAML, with long values on one line as kubectl writes them.
 pub(super) fn yaml(config: &Value) -> Result<String, Failure> {
     let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
     serde_saphyr::to_string_with_options(config, options).map_err(|error| Failure::new(Exit::Failed, error.to_string()))
@@ -128,7 +130,7 @@ contexts:
     }
 
     #[test]
-    fn only_the_own_entries_change_and_a_link_stays_a_link() {
+    fn merge_preserves_other_entries_and_symlink() {
         let folder = tempfile::tempdir().unwrap();
         let [file, link] = ["file", "link"].map(|name| folder.path().join(name));
         fs::write(&file, THEIRS).unwrap();
@@ -143,7 +145,7 @@ contexts:
     }
 
     #[test]
-    fn what_is_no_kubeconfig_or_is_locked_is_left_as_it_is() {
+    fn invalid_or_locked_kubeconfig_is_not_modified() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("config");
         for text in ["users: [hunter2", "hunter2", "kind: Secret", "users: hunter2", "a: 1\n---\nb: 2"] {

@@ -1,5 +1,5 @@
-//! `muster node approve`. The request names the key and facts that the operator saw, and is refused
-//! if they have changed.
+//! `muster node approve` for a single machine. The request includes the key and facts revision that
+//! the user saw, and is rejected if either has changed.
 
 use muster_cluster::names::check_subdomain;
 use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameOffer, Node};
@@ -21,9 +21,9 @@ pub(super) async fn run(
     if let Some(name) = &args.name {
         check_subdomain(name).map_err(|message| Failure::new(Exit::Invalid, message))?;
     }
-    // Not narrowed by --cluster: a machine that waits is in no cluster yet.
+    // Ignore `--cluster` for the lookup, because a pending machine is not in a cluster yet.
     let text = args.nodes.first().map_or("", String::as_str);
-    // A host name is a claim. It may pick the machine if the key is then compared.
+    // A hostname is self-reported, so it may select the machine only if the key is then compared.
     let is_compared = args.fingerprint.is_some() || !args.yes;
     let node = if is_compared { session.node(text, None).await? } else { session.node_to_change(text, None).await? };
     let named = cluster.or(Some(node.cluster.as_str()).filter(|cluster| !cluster.is_empty()));
@@ -71,7 +71,7 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// The name that the fleet offers for the machine in that pool.
+/// Returns the node name that the fleet suggests for the machine in the target pool.
 async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Result<Option<NameOffer>, Failure> {
     let Some(to) = to.filter(|_| node.offer.is_some()) else { return Ok(node.offer.clone()) };
     let request = ListNodesRequest { node: node.id.clone(), offer_for: to.path(), ..ListNodesRequest::default() };
@@ -79,7 +79,8 @@ async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Resul
     Ok(found.into_iter().find(|found| found.id == node.id).and_then(|found| found.offer))
 }
 
-/// Asks until the answer is a name. Empty: the fleet makes one.
+/// Prompts until the user enters a valid name. Empty input accepts the suggestion; if that is also
+/// empty, the fleet generates a name.
 fn ask_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure> {
     if !offer.note.is_empty() {
         console.warn(&format!("Note: {}.", plain(&offer.note)));
@@ -97,7 +98,7 @@ fn ask_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure>
     }
 }
 
-/// A pool, by the names of its cluster and its own.
+/// The pool that a machine is approved into, identified by cluster and pool name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct TargetPool {
     pub(super) cluster: String,
@@ -107,13 +108,13 @@ pub(super) struct TargetPool {
 }
 
 impl TargetPool {
-    /// `CLUSTER/POOL`.
+    /// Returns `CLUSTER/POOL`.
     pub(super) fn path(&self) -> String {
         format!("{}/{}", self.cluster, self.pool)
     }
 }
 
-/// The pool that `--pool` or `--role` means, if one of them is given.
+/// Resolves `--pool` or `--role` to a pool. Returns `None` if neither is set.
 pub(super) async fn target(
     args: &ApproveArgs,
     session: &Session,
@@ -156,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_means_the_only_pool_of_it() {
+    fn role_resolves_only_to_unique_pool() {
         let cluster = mk_cluster(&[("cp", Role::ControlPlane), ("w1", Role::Worker), ("w2", Role::Worker)]);
         assert_eq!(pool_of_role(&cluster, "control-plane"), Ok("cp".to_owned()));
         let failure = pool_of_role(&cluster, "worker").unwrap_err();

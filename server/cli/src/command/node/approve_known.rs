@@ -1,5 +1,5 @@
-//! `muster node approve --matching` and `--returned`: approves all waiting machines that the fleet
-//! recognises, with one confirmation.
+//! `muster node approve --matching` and `--returned`: approves all pending machines that the fleet
+//! recognises, after a single confirmation.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// Maximum size of a fingerprint file: ten thousand lines with the longest names.
+/// Maximum size of a fingerprint file, enough for 10,000 lines with maximum-length names.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 pub(super) async fn run(
@@ -28,7 +28,7 @@ pub(super) async fn run(
     let clusters = session.call(async |mut client| client.list_clusters(clusters.clone()).await).await?;
     let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
     let mut nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?.items;
-    // A machine that differs from its entry in the cluster file is in no cluster.
+    // A machine that differs from its entry in the cluster file has no cluster assigned.
     let is_meant = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
     nodes.retain(|node| is_meant(&node.cluster));
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
@@ -67,7 +67,8 @@ pub(super) async fn run(
     approve_each(&approvals, left_out, advice, session, console).await
 }
 
-/// Sends all approvals. Fails at the end, with `advice`, if one was refused or any were left out.
+/// Sends all approval requests. Afterwards, fails with the hint `advice` if any was rejected or
+/// `left_out` is nonzero.
 pub(super) async fn approve_each(
     approvals: &[ApproveNodeRequest],
     left_out: usize,

@@ -1,5 +1,5 @@
-//! `muster node approve` with several machines, `--all` or `-l`: new machines are let in after one
-//! look at their keys and names.
+//! `muster node approve` with several machines, `--all` or `-l`: approves new machines after a
+//! single review of their keys and names.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,14 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
 
-/// A machine, and what it is to become.
+/// A pending machine, with the pool and name that it would get.
 struct Candidate {
     machine: Node,
     to: TargetPool,
     name: String,
-    /// What the operator should know of its name.
+    /// A note for the user about the name.
     note: String,
-    /// Why it is not let in with the others.
+    /// The reason for excluding the machine from the batch, if any.
     left_out: Option<&'static str>,
 }
 
@@ -55,13 +55,14 @@ pub(super) async fn run(
 async fn waiting(session: &Session, offer_for: String) -> Result<BTreeMap<String, Node>, Failure> {
     let request = ListNodesRequest { phase: Phase::PendingApproval.into(), offer_for, ..ListNodesRequest::default() };
     let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
-    // A record from a backup is in that phase too, and has no machine yet.
+    // A node restored from a backup is also in this phase, but has no machine yet.
     let machines = nodes.into_iter().filter(|node| node.phase() == Phase::PendingApproval && node.name.is_empty());
     Ok(machines.map(|node| (node.id.clone(), node)).collect())
 }
 
-/// The machines that the arguments mean. Those that were named go where the options say. Of the
-/// others, one keeps the pool that its token or the cluster file has for it.
+/// Returns the pending machines that the arguments select. Explicitly named machines go to the pool
+/// given by the options. Any other machine keeps the pool assigned by its token or the cluster
+/// file, if it has one.
 async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>) -> Result<Vec<Candidate>, Failure> {
     let mut machines = waiting(session, String::new()).await?;
     if !args.nodes.is_empty() {
@@ -95,7 +96,8 @@ async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>
 }
 
 impl Candidate {
-    /// With `yes` nobody reads the name, so a claim counts only where the pool says so.
+    /// Creates a candidate and chooses its name. With `yes`, nobody reviews the name, so a
+    /// self-reported name is used only if the pool's naming pattern calls for it.
     fn new(machine: Node, to: TargetPool, yes: bool) -> Self {
         let offer = machine.offer.clone().unwrap_or_default();
         let (name, mut note) = (offer.name, offer.note);
@@ -107,12 +109,13 @@ impl Candidate {
         Self { machine, to, name, note, left_out: None }
     }
 
-    /// `is_named`: the operator has picked this machine, as for a single approval.
+    /// Returns the reason to exclude the machine from the batch, if any. `is_named` is true if the
+    /// user selected the machine explicitly.
     fn obstacle(&self, fingerprints: Option<&Fingerprints>, is_named: bool) -> Option<&'static str> {
         let machine = &self.machine;
         let has_key_of = |name: &str| Some(fingerprints?.get(name)?.to_string() == machine.key_fingerprint);
         let is_listed = has_key_of(&self.name);
-        // With `--yes` it may get another name than the one under which the file has it.
+        // With `--yes`, the assigned name may differ from the suggested name that the file lists.
         let as_offered = machine.offer.as_ref().and_then(|offer| has_key_of(&offer.name));
         let is_proved = is_named || is_listed == Some(true) || machine.has_own_token;
         Some(if !machine.returns_as.is_empty() {
@@ -148,8 +151,8 @@ impl Candidate {
     }
 }
 
-/// Of several machines that claim one name, none gets it. If the cluster file lists that name, one
-/// of them is an impostor, and all are left out.
+/// Resolves name conflicts: machines that claim the same name all get generated names. If the
+/// cluster file lists that name, one of them is an impostor, so all are excluded.
 fn settle_rivals(all: &mut [Candidate]) {
     let place = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
     let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! `muster node import`: names machines of an inventory in the pools of a cluster.
+//! `muster node import`: adds the machines of an inventory to a cluster's pools as named nodes.
 
 use muster_proto::admin::v1::ApplyClusterRequest;
 
@@ -10,7 +10,7 @@ use crate::exit::{Exit, Failure};
 use crate::inventory;
 use crate::show;
 
-/// Largest inventory that is read, in bytes. MAAS prints some 50 KiB for each machine.
+/// Maximum inventory size in bytes. MAAS prints about 50 KiB per machine.
 const BYTES_MAX: u64 = 64 << 20;
 
 pub(super) async fn run(

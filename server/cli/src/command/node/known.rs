@@ -1,5 +1,5 @@
-//! Finds the waiting machines that the fleet recognises, and which of them may be approved
-//! together. Used by the command line and the web dashboard.
+//! Finds the pending machines that the fleet recognises and decides which can be approved as a
+//! batch. Used by the CLI and the web dashboard.
 
 use std::collections::BTreeMap;
 
@@ -10,25 +10,25 @@ use muster_trust::Pin;
 
 use crate::client::request_id;
 
-/// Key fingerprints by node name, as an operator has read them from the machines.
+/// Key fingerprints by node name, as read from the machines' consoles.
 pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 
-/// A waiting machine, and the node that it would become.
+/// A recognised pending machine and the node that it would become.
 pub(crate) struct Known<'a> {
     pub(crate) machine: &'a Node,
     pub(crate) name: &'a str,
-    /// It takes the place of the node that it was.
+    /// Whether the machine replaces its former node.
     pub(crate) replaces: bool,
-    /// How it differs from what is expected; empty if it does not.
+    /// How the machine differs from its expected facts; empty if it matches.
     pub(crate) differs: String,
-    /// What shows that it is that node; `None` if only its own claims do.
+    /// The evidence of the machine's identity, or `None` if there are only self-reported facts.
     pub(crate) proof: Option<&'static str>,
-    /// Why it is not let in together with others.
+    /// The reason for excluding the machine from the batch, if any.
     pub(crate) left_out: Option<String>,
 }
 
-/// The waiting machines that are returning workers or named in a cluster file, ordered by cluster
-/// and name.
+/// Returns the pending machines that are returning workers or named in a cluster file, sorted by
+/// cluster and name.
 pub(crate) fn known<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
     specs: &[ClusterSpec],
@@ -59,8 +59,8 @@ pub(crate) fn known<'a>(
     by_place.into_values().flatten().collect()
 }
 
-/// The waiting machines that have only some marks of a named node that is still missing: the id of
-/// each, and a sentence.
+/// Returns the pending machines that partially match the hardware identifiers of a missing named
+/// node, as (ID, explanation) pairs.
 pub(super) fn almost_known<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<(&'a str, String)> {
     let mut found = Vec::new();
     for machine in nodes.iter().filter(|node| !node.from.is_empty() && node.suggested_name.is_empty()) {
@@ -73,7 +73,8 @@ pub(super) fn almost_known<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<
     found
 }
 
-/// If several machines claim one name, all are left out unless exactly one has a proof.
+/// Excludes machines that claim the same name. If exactly one of them has proof of identity, that
+/// one is kept.
 fn leave_out_rivals(rivals: &mut [Known<'_>]) {
     let is_proved = |rival: &Known<'_>| rival.proof.is_some() && rival.left_out.is_none();
     let (all, proved) = (rivals.len(), rivals.iter().filter(|rival| is_proved(rival)).count());
@@ -83,8 +84,8 @@ fn leave_out_rivals(rivals: &mut [Known<'_>]) {
 }
 
 impl Known<'_> {
-    /// Why it cannot be approved with others. `is_listed` says whether its key matches the
-    /// fingerprint that the operator gave, if any.
+    /// Returns the reason to exclude the machine from the batch, if any. `is_listed` is whether its
+    /// key matches the fingerprint file, or `None` if the file has no entry for it.
     fn obstacle(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
         let machine = self.machine;
         let why = if is_listed == Some(false) {
@@ -105,15 +106,15 @@ impl Known<'_> {
         Some(why.to_owned())
     }
 
-    /// All that an operator must read before it is let in, or why it is not.
+    /// Returns the exclusion reason and the differences that the user should read before approving.
     pub(crate) fn remarks(&self) -> String {
         let left_out = self.left_out.as_ref().map(|why| format!("LEFT OUT: {why}"));
         let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
         left_out.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
     }
 
-    /// The approval request, for the key and facts that were shown. It is refused if they have
-    /// changed since.
+    /// Builds the approval request for the key and facts that were shown. The server rejects it if
+    /// they have changed since.
     pub(crate) fn approval(&self) -> ApproveNodeRequest {
         let Self { machine, name, replaces, .. } = self;
         ApproveNodeRequest {
@@ -130,7 +131,8 @@ impl Known<'_> {
     }
 }
 
-/// How the machine differs from its entry in the cluster file, beyond the selector that matched it.
+/// Describes how the machine differs from its entry in the cluster file, beyond the selector that
+/// matched it.
 fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     let name = NodeName::parse(&node.suggested_name).ok()?;
     let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
@@ -144,8 +146,8 @@ fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// How the machine's hardware identifiers differ from the former node's. They are only claims, and
-/// an impostor may know just some of them.
+/// Describes how the machine's hardware identifiers differ from the former node's. They are
+/// self-reported, and an impostor may know only some of them.
 fn from_former(was: &Facts, is: &Facts) -> String {
     let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
     let marks = [

@@ -1,5 +1,5 @@
-//! `muster node drain`, `reboot`, `uncordon` and `skip`: asks for it, and follows it. The servers
-//! do the work, so it goes on if this command is ended.
+//! `muster node drain`, `reboot`, `uncordon` and `skip`: requests the operation and follows its
+//! progress. The operation runs on the servers, so it continues if this command is interrupted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, step};
 
-/// Names in the question; the others are counted.
+/// Maximum number of names in the confirmation prompt. The rest are shown as a count.
 const NAMES_SHOWN: usize = 40;
 
 pub(super) async fn run(
@@ -61,7 +61,7 @@ async fn picked(
         nodes.push(session.node_to_change(text, cluster).await?);
     }
     if which.nodes.is_empty() {
-        // Pools of several clusters have the same names.
+        // Pool names are unique only within a cluster.
         let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
         let all = ListNodesRequest { cluster, pool, ..ListNodesRequest::default() };
         nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
@@ -92,12 +92,12 @@ async fn question(action: Action, nodes: &[Node], session: &Session) -> Result<S
     Ok(question)
 }
 
-/// Prints each change, until all are done or one has failed.
+/// Prints each change until all nodes are done or one has failed.
 async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut Console) -> Result<(), Failure> {
     let only = nodes.iter().all(|node| node.cluster == nodes[0].cluster).then(|| nodes[0].cluster.clone());
     let request = WatchRequest { cluster: only.unwrap_or_default(), ..WatchRequest::default() };
     let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
-    // By name: a machine without a disk may come back under another id.
+    // Key by name, because a diskless machine may return with a different ID.
     let mut open: BTreeMap<_, _> = nodes.iter().map(|it| ((it.cluster.clone(), it.name.clone()), it.clone())).collect();
     let before = open.clone();
     let (mut clusters, mut said) = (BTreeMap::<String, Cluster>::new(), BTreeSet::new());
@@ -142,7 +142,8 @@ async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut
     Ok(())
 }
 
-/// The word for a node that is done. A server that lags may still show it as it `was`.
+/// Returns the outcome for a node, or `None` while it is in progress. A lagging server may still
+/// report the node's earlier state, `was`.
 fn end_of(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str, Failure>> {
     let has_moved = node.maintenance != was.maintenance;
     let is_after_reboot = node.maintenance.as_ref().is_some_and(|it| it.purpose == "reboot");

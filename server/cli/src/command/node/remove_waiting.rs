@@ -1,4 +1,5 @@
-//! `muster node remove --waiting`: clears the queue, or one network's part of it.
+//! `muster node remove --waiting`: clears the approval queue, optionally for one source network
+//! only.
 
 use std::net::IpAddr;
 

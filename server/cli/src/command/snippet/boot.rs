@@ -1,6 +1,6 @@
 //! Snippets for boot loaders. The agent is loaded as an extra initramfs, so it works with any
-//! image. `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the operator's own. Files without
-//! a digest use the release `current`, so these lines still work after an upgrade.
+//! image. `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the user's own values. Files
+//! without a digest use the release `current`, so these snippets still work after an upgrade.
 
 use muster_common::boot::archive;
 use serde_json::json;
@@ -8,7 +8,7 @@ use serde_json::json;
 use super::SnippetInputs;
 use super::system::fetch;
 
-/// Where the first server has the archive.
+/// Returns the URL of the agent's initramfs archive on the first server.
 fn first_archive(told: &SnippetInputs<'_>, architecture: &str) -> String {
     told.endpoint.boot().urls.first().map(|url| archive(url, architecture)).unwrap_or_default()
 }
@@ -18,7 +18,8 @@ pub(super) fn ipxe(told: &SnippetInputs<'_>) -> String {
     muster_common::boot::ipxe("KERNEL", "IMAGE", &arguments, &told.endpoint.boot().urls)
 }
 
-/// GRUB takes one server: if an archive is missing, it starts the machine without it.
+/// Renders the GRUB snippet. It uses only one server, because GRUB boots without an archive that it
+/// cannot fetch.
 pub(super) fn grub(told: &SnippetInputs<'_>) -> String {
     let first = first_archive(told, "${grub_cpu}");
     let place = first.trim_start_matches("http://").split_once('/').map(|(host, path)| format!("(http,{host})/{path}"));
@@ -37,9 +38,9 @@ pub(super) fn terraform(told: &SnippetInputs<'_>) -> String {
     format!("locals {{\n  muster_args   = [{}]\n  muster_initrd = {archive:?}\n}}", args.join(", "))
 }
 
-/// Builds an initramfs that contains the agent and its arguments. It stays on disk, so the download
-/// is verified. Everything is in one subshell, because a shell ignores `set -e` in a subshell that
-/// is followed by `&&`.
+/// Renders commands that build an initramfs with the agent and its arguments. The result stays on
+/// disk, so the download is verified. All commands share one subshell, because a shell ignores `set
+/// -e` in a subshell that is followed by `&&`.
 pub(super) fn dracut(told: &SnippetInputs<'_>) -> String {
     format!(
         "(set -e; mkdir -p /run/muster/root; cd /run/muster; {}; cd root; zcat ../$(uname -m).cpio.gz | cpio -idu\n\

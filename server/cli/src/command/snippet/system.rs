@@ -1,23 +1,24 @@
-//! For systems that are there already, or are being installed: they fetch the agent, check it, and
-//! make it a service.
+//! Snippets for systems that are already installed or being installed. They download the agent,
+//! verify it and install it as a service.
 
 use serde_json::json;
 
 use super::SnippetInputs;
 
-/// Where a token lies until the agent has taken it over: a file system in memory.
+/// Path on tmpfs that holds the token until the agent has consumed it.
 const TOKEN_PATH: &str = "/run/muster-token";
 const AGENT: &str = "muster-agent-";
-/// On Flatcar `/usr/local` is read-only. `/opt` can be written there, and on Fedora CoreOS too.
+/// The agent's install path for Ignition. `/usr/local` is read-only on Flatcar, whereas `/opt` is
+/// writable on both Flatcar and Fedora CoreOS.
 const IGNITION_PLACE: &str = "/opt/bin/muster-agent";
 
-/// `(architecture, SHA-256)` of each agent.
+/// Returns the `(architecture, SHA-256)` of each agent binary.
 fn agents<'a>(told: &'a SnippetInputs<'_>) -> impl Iterator<Item = (&'a str, &'a str)> {
     let files = told.endpoint.boot().digests.iter();
     files.filter_map(|(name, digest)| Some((name.strip_prefix(AGENT)?, digest.as_str())))
 }
 
-/// The words of `muster-agent install`.
+/// Returns the arguments that run `muster-agent install`.
 fn install(told: &SnippetInputs<'_>) -> Vec<String> {
     let mut words = vec!["install".to_owned(), "--server".to_owned(), told.endpoint.authorities().join(",")];
     words.extend(["--ca-hash".to_owned(), told.endpoint.pin().to_string()]);
@@ -26,21 +27,22 @@ fn install(told: &SnippetInputs<'_>) -> Vec<String> {
     words
 }
 
-/// A POSIX shell command that downloads a file of this release into the current folder and verifies
-/// it. The file's name is `before`, the architecture, and `after`. The digests are part of the
-/// snippet, so they do not travel with the file.
+/// Returns a POSIX shell command that downloads a file of this release into the current directory
+/// and verifies it. The file name is `before`, the architecture, then `after`. The digests are
+/// embedded in the snippet instead of being downloaded with the file.
 pub(super) fn fetch(told: &SnippetInputs<'_>, before: &str, after: &str) -> String {
     let boot = told.endpoint.boot();
     let from = |url| format!("curl -fsSgO --connect-timeout 20 {url}/boot/{}/{before}$(uname -m){after}", boot.release);
     let files = boot.digests.iter().filter(|(name, _)| name.starts_with(before) && name.ends_with(after));
     let sums: Vec<String> = files.map(|(name, digest)| format!("{digest}  {name}")).collect();
     let urls: Vec<String> = boot.urls.iter().map(from).collect();
-    // At a first boot the network or the name server may come late, and nothing runs this again.
+    // Retry, because the network or DNS may come up late on first boot and this command runs only
+    // once.
     let get = format!("for try in $(seq 24); do {} && break; sleep 5; done", urls.join(" || "));
     format!("{get}; printf \"{}\\n\" | sha256sum -c --ignore-missing", sums.join("\\n"))
 }
 
-/// One line for a POSIX shell without single quotes in it.
+/// Returns a one-line POSIX shell command that installs the agent. It contains no single quotes.
 fn shell(told: &SnippetInputs<'_>) -> String {
     format!(
         "set -e; d=/usr/local/bin; [ -w $d ] || d=/opt/bin; mkdir -p $d; cd $d; {}; \
@@ -58,8 +60,8 @@ pub(super) fn cloud_init(told: &SnippetInputs<'_>) -> String {
     text + &format!("runcmd:\n  - [sh, -c, '{}']", shell(told))
 }
 
-/// Ignition rejects brackets, spaces and quotes in these URLs, so everything except letters, digits
-/// and `-._` is percent-encoded.
+/// Encodes `text` as a `data:` URL. Ignition rejects brackets, spaces and quotes in these URLs, so
+/// everything except letters, digits and `-._` is percent-encoded.
 fn data_url(text: &str) -> String {
     let encoded = text.bytes().map(|byte| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' => char::from(byte).to_string(),
@@ -68,7 +70,7 @@ fn data_url(text: &str) -> String {
     format!("data:,{}", encoded.collect::<String>())
 }
 
-/// Ignition takes one architecture and one server.
+/// Renders the Ignition configuration, which is limited to one architecture and one server.
 pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
     let file = |path: &str, mode: u32, source: String, hash: Option<&str>| {
         let mut contents = json!({"source": source});
@@ -92,7 +94,7 @@ pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
         file("/etc/muster/agent.toml", 0o644, data_url(&settings), None),
     ];
     files.extend(told.token.map(|token| file("/etc/muster/token", 0o600, data_url(token.expose()), None)));
-    // systemd does not look for programs there.
+    // systemd does not search `/opt/bin`, so the drop-in uses absolute paths.
     let place = format!(
         "[Service]\nExecCondition=\nExecCondition={IGNITION_PLACE} configured\nExecStart=\nExecStart={IGNITION_PLACE} run\n"
     );
@@ -104,7 +106,8 @@ pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
     .to_string()
 }
 
-/// A comma in a value is written twice: qemu(1), `-smbios`.
+/// Renders QEMU options that pass the settings as systemd credentials. Commas in values are
+/// doubled; see `-smbios` in qemu(1).
 pub(super) fn credentials(told: &SnippetInputs<'_>) -> String {
     let option = |arg: String| format!("-smbios type=11,value=io.systemd.credential:{}", arg.replace(',', ",,"));
     told.kernel_args().into_iter().map(option).collect::<Vec<_>>().join(" \\\n")
@@ -117,8 +120,8 @@ pub(super) fn ansible(told: &SnippetInputs<'_>) -> String {
     let of_release = |url| format!("{url}/boot/{}/{AGENT}{{{{ ansible_architecture }}}}", boot.release);
     let url = boot.urls.first().map(of_release).unwrap_or_default();
     let sum = format!("sha256:{{{{ {{{}}}[ansible_architecture] }}}}", digests.join(", "));
-    // Ansible prints the first line of a failed task and the two lines before it, despite `no_log`.
-    // So the token must be in none of them.
+    // Ansible prints the first line of a failed task and the 2 lines before it, despite `no_log`.
+    // The token must not appear in those lines.
     let token = told.token.map(|token| {
         format!(
             "- no_log: true\n  ansible.builtin.copy:\n    content: {}\n    dest: {TOKEN_PATH}\n    mode: \"0600\"\n",
@@ -134,13 +137,15 @@ pub(super) fn ansible(told: &SnippetInputs<'_>) -> String {
     )
 }
 
-/// Its metadata service hands this to cloud-init.
+/// Renders the user data of a Tinkerbell `Hardware` object, which the metadata service passes to
+/// cloud-init.
 pub(super) fn tinkerbell(told: &SnippetInputs<'_>) -> String {
     let lines: Vec<String> = cloud_init(told).lines().map(|line| format!("    {line}")).collect();
     format!("spec:\n  userData: |\n{}", lines.join("\n"))
 }
 
-/// In a template: `<%= snippet 'muster' %>`, where it runs a shell in the new system.
+/// Renders a Foreman snippet. A template includes it with `<%= snippet 'muster' %>` where it runs a
+/// shell in the new system.
 pub(super) fn foreman(told: &SnippetInputs<'_>) -> String {
     format!("<%#\nkind: snippet\nname: muster\n-%>\n{}", shell_line(told))
 }

@@ -1,5 +1,5 @@
-//! What is printed, to the letter, and as those who read it see it. That machines boot by it is
-//! shown elsewhere: docs/boot.md.
+//! Checks the exact snippet text and parses it as its consumers would. See docs/boot.md for the
+//! tests that boot machines with it.
 
 use clap::Parser as _;
 use serde_json::Value;
@@ -24,25 +24,25 @@ fn yaml(text: &str) -> Value {
     serde_saphyr::from_str(text).unwrap()
 }
 
-/// What every machine has to be told.
+/// Returns the kernel arguments that every machine needs.
 fn arguments() -> String {
     format!("muster.server=192.0.2.1:9443,192.0.2.2:9443 muster.ca={PIN} muster.role=worker")
 }
 
-/// The agent takes these words.
+/// Asserts that the agent's CLI accepts the install command in `words`.
 fn check_install<'a>(words: impl Iterator<Item = &'a str>) {
     muster_agent::cli::Cli::try_parse_from(words.skip_while(|word| !word.ends_with("muster-agent"))).unwrap();
 }
 
 #[test]
-fn kernel_arguments_name_servers_and_pin() {
+fn kernel_args_include_servers_and_pin() {
     let token = mk_token();
     assert_eq!(text(SnippetKind::KernelArgs, None), arguments());
     assert_eq!(text(SnippetKind::KernelArgs, Some(&token)), format!("{} muster.token={}", arguments(), token.expose()));
 }
 
 #[test]
-fn boot_loaders_get_the_agent_as_one_more_initramfs_that_outlives_upgrades() {
+fn boot_loaders_load_current_agent_as_extra_initramfs() {
     assert_eq!(
         text(SnippetKind::Ipxe, None),
         format!(
@@ -65,7 +65,7 @@ fn boot_loaders_get_the_agent_as_one_more_initramfs_that_outlives_upgrades() {
 }
 
 #[test]
-fn a_cloud_config_fetches_the_agent_checks_it_and_makes_it_a_service() {
+fn cloud_init_downloads_verifies_and_installs_agent() {
     let token = mk_token();
     let config = yaml(&text(SnippetKind::CloudInit, Some(&token)));
     assert_eq!(config["write_files"][0]["content"], token.expose());
@@ -79,7 +79,7 @@ fn a_cloud_config_fetches_the_agent_checks_it_and_makes_it_a_service() {
 }
 
 #[test]
-fn the_shell_snippet_is_one_valid_line_that_installs_the_agent() {
+fn shell_snippet_is_one_valid_install_command() {
     for token in [None, Some(&mk_token())] {
         let line = text(SnippetKind::Shell, token);
         assert!(std::process::Command::new("sh").args(["-n", "-c", &line]).status().unwrap().success(), "{line}");
@@ -89,7 +89,8 @@ fn the_shell_snippet_is_one_valid_line_that_installs_the_agent() {
     }
 }
 
-/// What a file gets from its own URL. Ignition refuses more than these letters in one.
+/// Decodes the `data:` URL of an Ignition file, asserting that it has only characters that Ignition
+/// accepts.
 fn data(file: &Value) -> String {
     let text = file["contents"]["source"].as_str().unwrap().strip_prefix("data:,").unwrap();
     assert!(text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._%".contains(&byte)), "{text}");
@@ -101,7 +102,7 @@ fn data(file: &Value) -> String {
 }
 
 #[test]
-fn ignition_gets_files_with_their_digests_and_an_enabled_unit() {
+fn ignition_config_has_verified_files_and_enabled_unit() {
     let config = json(&text(SnippetKind::Ignition, Some(&mk_token())));
     let files = config["storage"]["files"].as_array().unwrap();
     assert_eq!(files[0]["contents"]["verification"]["hash"], format!("sha256-{}", "b".repeat(64)));
@@ -117,7 +118,7 @@ fn ignition_gets_files_with_their_digests_and_an_enabled_unit() {
 }
 
 #[test]
-fn a_playbook_has_the_digest_of_each_architecture() {
+fn ansible_tasks_have_digests_and_hide_token() {
     let tasks = yaml(&text(SnippetKind::Ansible, None));
     let get = &tasks[0]["ansible.builtin.get_url"];
     assert_eq!(get["url"], "http://192.0.2.1:9080/boot/0.1.0-3f2a9c1b/muster-agent-{{ ansible_architecture }}");
@@ -135,7 +136,7 @@ fn a_playbook_has_the_digest_of_each_architecture() {
 }
 
 #[test]
-fn commas_of_a_credential_are_written_as_qemu_wants_them() {
+fn qemu_credentials_escape_commas() {
     let options = text(SnippetKind::Credentials, None);
     assert!(
         options.starts_with(
@@ -146,7 +147,7 @@ fn commas_of_a_credential_are_written_as_qemu_wants_them() {
 }
 
 #[test]
-fn others_get_a_part_of_their_own_files() {
+fn tinkerbell_foreman_and_terraform_snippets_are_well_formed() {
     let hardware = yaml(&text(SnippetKind::Tinkerbell, None));
     assert!(yaml(hardware["spec"]["userData"].as_str().unwrap()).get("runcmd").is_some());
     let template = text(SnippetKind::Foreman, Some(&mk_token()));
@@ -161,7 +162,7 @@ fn others_get_a_part_of_their_own_files() {
 }
 
 #[test]
-fn what_goes_into_an_initramfs_on_a_disk_is_checked() {
+fn dracut_snippet_verifies_download() {
     let commands = text(SnippetKind::Dracut, None);
     assert!(
         commands.contains(&format!("printf \"{}  x86_64.cpio.gz\\n\" | sha256sum -c", "d".repeat(64))),
@@ -172,7 +173,7 @@ fn what_goes_into_an_initramfs_on_a_disk_is_checked() {
 }
 
 #[test]
-fn without_files_on_the_servers_only_the_arguments_are_of_use() {
+fn only_argument_snippets_work_without_boot_files() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
     let told = SnippetInputs { endpoint: &endpoint, token: None, role: None };
     assert!(told.text(SnippetKind::KernelArgs).is_ok() && told.text(SnippetKind::Credentials).is_ok());
@@ -181,7 +182,7 @@ fn without_files_on_the_servers_only_the_arguments_are_of_use() {
 }
 
 #[test]
-fn a_token_in_the_arguments_is_refused() {
+fn token_argument_is_rejected() {
     let args = SnippetArgs { kind: SnippetKind::CloudInit, token_file: None, token: Some("mst-x".into()), role: None };
     let failure = refuse_early(&args).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage);

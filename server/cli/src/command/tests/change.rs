@@ -1,4 +1,4 @@
-//! Changing: clusters, nodes, tokens, join lines, snippets.
+//! Tests of commands that change clusters, nodes and tokens, or print join commands and snippets.
 
 use muster_proto::admin::v1::{ApplyClusterResponse, Token};
 
@@ -31,13 +31,13 @@ fn applied(outcome: &str, changes: &[&str]) -> ApplyClusterResponse {
     }
 }
 
-/// The tokens in the pasted lines of an output.
+/// Extracts the tokens from the enrolment commands in `out`.
 fn tokens_in(out: &str) -> Vec<&str> {
     out.lines().filter_map(|line| line.strip_prefix("echo ")?.split(' ').next()).collect()
 }
 
 #[tokio::test]
-async fn creating_a_cluster_prints_pin_and_endpoint_and_gives_it_pools() {
+async fn cluster_create_prints_pin_and_adds_default_pools() {
     let ran = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", mk_world()).await;
     assert_eq!(ran.out, "cluster/prod created\nEndpoint:         k8s.prod:6443\nCA pin:           sha256:aa\n");
     assert!(ran.err.starts_with("Next: muster snippet kernel-args"), "{}", ran.err);
@@ -47,7 +47,7 @@ async fn creating_a_cluster_prints_pin_and_endpoint_and_gives_it_pools() {
 }
 
 #[tokio::test]
-async fn what_is_invalid_is_refused_before_any_server_is_called() {
+async fn invalid_arguments_are_rejected_before_calling_server() {
     let cases = [
         ("cluster create Prod --endpoint a:1 --kubernetes v1.36.2", Exit::Invalid),
         ("cluster create prod --endpoint a --kubernetes v1.36.2", Exit::Invalid),
@@ -71,7 +71,7 @@ async fn what_is_invalid_is_refused_before_any_server_is_called() {
 }
 
 #[tokio::test]
-async fn importing_sends_the_pki_that_was_checked() {
+async fn cluster_import_sends_validated_pki() {
     let folder = tempfile::tempdir().unwrap();
     let certificate = mk_ca();
     std::fs::write(folder.path().join("ca.crt"), format!("# a comment\n{certificate}")).unwrap();
@@ -83,7 +83,7 @@ async fn importing_sends_the_pki_that_was_checked() {
     assert_eq!((sent.name.as_str(), sent.content.starts_with(b"-----BEGIN CERTIFICATE-----")), ("ca.crt", true));
 }
 
-/// A kubeconfig with a token, and another user's secret beside it.
+/// Writes a kubeconfig with a token for the current user and a second user's secret.
 fn mk_kubeconfig() -> (tempfile::TempDir, String) {
     use base64::Engine as _;
     let authority = base64::engine::general_purpose::STANDARD.encode(mk_ca());
@@ -97,7 +97,7 @@ fn mk_kubeconfig() -> (tempfile::TempDir, String) {
 }
 
 #[tokio::test]
-async fn importing_by_a_kubeconfig_asks_for_nothing_else_and_sends_one_user_only() {
+async fn cluster_import_sends_only_current_kubeconfig_user() {
     let (_folder, path) = mk_kubeconfig();
     let ran = run(&format!("cluster import old --kubeconfig {path}"), mk_world()).await;
     assert!(ran.out.starts_with("cluster/old imported\n"), "{} {:?}", ran.out, ran.outcome);
@@ -108,7 +108,7 @@ async fn importing_by_a_kubeconfig_asks_for_nothing_else_and_sends_one_user_only
 }
 
 #[tokio::test]
-async fn a_kubeconfig_that_runs_a_program_never_leaves_the_machine() {
+async fn kubeconfig_with_exec_plugin_is_rejected_locally() {
     let (_folder, path) = mk_kubeconfig();
     let text = std::fs::read_to_string(&path).unwrap().replace("{token: abc}", "{exec: {command: aws}}");
     let (_folder, path) = mk_file(&text);
@@ -122,7 +122,7 @@ async fn a_kubeconfig_that_runs_a_program_never_leaves_the_machine() {
 }
 
 #[tokio::test]
-async fn credentials_are_replaced() {
+async fn cluster_credentials_replaces_kubeconfig() {
     let (_folder, path) = mk_kubeconfig();
     let ran = run(&format!("cluster credentials old --kubeconfig {path}"), mk_world()).await;
     assert_eq!(ran.out, "cluster/old has new credentials\n", "{:?}", ran.outcome);
@@ -137,7 +137,7 @@ fn mk_ca() -> String {
 }
 
 #[tokio::test]
-async fn applying_prints_a_line_for_each_named_node_that_is_not_here() {
+async fn apply_prints_enrolment_command_per_missing_named_node() {
     let (_folder, path) = mk_file(FILE);
     let mut world = mk_world();
     world.nodes[0].cluster = "prod".into();
@@ -154,7 +154,7 @@ async fn applying_prints_a_line_for_each_named_node_that_is_not_here() {
             format!("echo {token} | muster-agent run --server https://192.0.2.1:9443 --ca-hash {PIN} --token-file -")
         );
     }
-    // One is sent for each named node; only those that were taken are printed.
+    // A token is sent for every named node, but only the accepted ones are printed.
     let world = ran.fake.world();
     let request = &world.applications[0];
     assert_eq!((request.tokens.len(), request.token_ttl_seconds, request.replace_tokens), (3, 86_400, false));
@@ -170,7 +170,7 @@ async fn applying_prints_a_line_for_each_named_node_that_is_not_here() {
 }
 
 #[tokio::test]
-async fn a_live_token_is_not_made_again_unless_asked_and_then_replaced() {
+async fn apply_replaces_valid_token_only_with_new_tokens_flag() {
     let (_folder, path) = mk_file(FILE);
     let token = |id: &str, node: &str, state: &str| Token {
         id: id.into(),
@@ -195,7 +195,7 @@ async fn a_live_token_is_not_made_again_unless_asked_and_then_replaced() {
 }
 
 #[tokio::test]
-async fn a_dry_run_says_what_would_change_and_makes_no_token() {
+async fn apply_dry_run_prints_changes_and_creates_no_token() {
     let (_folder, path) = mk_file(FILE);
     let world = World { applied: applied("created", &["cluster prod: new"]), ..mk_world() };
     let ran = run(&format!("cluster apply --dry-run -f {path}"), world).await;
@@ -206,7 +206,7 @@ async fn a_dry_run_says_what_would_change_and_makes_no_token() {
 }
 
 #[tokio::test]
-async fn applying_as_json_is_one_document_with_the_lines_in_it() {
+async fn apply_json_output_includes_enrolment_commands() {
     let (_folder, path) = mk_file(FILE);
     let world = World { applied: applied("created", &[]), status: mk_status(), ..World::default() };
     let ran = run(&format!("cluster apply -o json -f {path}"), world).await;
@@ -217,7 +217,7 @@ async fn applying_as_json_is_one_document_with_the_lines_in_it() {
 }
 
 #[tokio::test]
-async fn a_bad_cluster_file_changes_nothing() {
+async fn invalid_cluster_file_changes_nothing() {
     let (_folder, path) = mk_file(&FILE.replace("endpoint", "endpiont"));
     let ran = run(&format!("cluster apply -f {path}"), mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::Invalid);
@@ -228,7 +228,7 @@ async fn a_bad_cluster_file_changes_nothing() {
 }
 
 #[tokio::test]
-async fn a_token_is_printed_once_and_only_its_public_key_is_told_of() {
+async fn token_create_prints_secret_and_sends_only_hash() {
     let ran = run("token create --pool w --uses 3 --selector serial=S1", mk_world()).await;
     let lines: Vec<&str> = ran.out.lines().collect();
     assert_eq!(tokens_in(&ran.out), [lines[0]]);
@@ -241,7 +241,7 @@ async fn a_token_is_printed_once_and_only_its_public_key_is_told_of() {
 }
 
 #[tokio::test]
-async fn a_bound_token_is_only_its_line() {
+async fn node_bound_token_prints_only_enrolment_command() {
     let ran = run("token create --node n5 --ttl 1h", mk_world()).await;
     assert_eq!(ran.out.lines().count(), 1);
     assert_eq!(tokens_in(&ran.out).len(), 1);
@@ -250,7 +250,7 @@ async fn a_bound_token_is_only_its_line() {
 }
 
 #[tokio::test]
-async fn whoever_makes_a_token_is_told_if_its_machines_wait_for_approval_all_the_same() {
+async fn token_create_warns_if_approval_is_still_required() {
     let admits_by = |admission: &str| {
         let mut world = mk_world();
         let spec = ClusterSpec { admission: admission.parse().ok(), ..mk_spec("prod") };
@@ -270,7 +270,7 @@ async fn whoever_makes_a_token_is_told_if_its_machines_wait_for_approval_all_the
 }
 
 #[tokio::test]
-async fn a_token_as_json_holds_text_line_and_record() {
+async fn token_json_output_has_token_command_and_record() {
     let ran = run("token create -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
     let token = value["token"].as_str().unwrap();
@@ -281,7 +281,7 @@ async fn a_token_as_json_holds_text_line_and_record() {
 }
 
 #[tokio::test]
-async fn a_cluster_must_be_named_only_where_there_are_several() {
+async fn cluster_option_is_required_only_with_multiple_clusters() {
     let several = || World { clusters: vec![mk_cluster("prod"), mk_cluster("lab")], ..mk_world() };
     let ran = run("token create", several()).await;
     assert_eq!(ran.failure().exit, Exit::Usage);
@@ -293,7 +293,7 @@ async fn a_cluster_must_be_named_only_where_there_are_several() {
 }
 
 #[tokio::test]
-async fn a_token_is_revoked_by_a_prefix_after_a_yes() {
+async fn token_revoke_accepts_prefix_and_requires_confirmation() {
     let token = Token { id: "abcd1234".into(), ..Token::default() };
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     assert_eq!(run("token revoke abcd", world()).await.failure().exit, Exit::Usage);
@@ -305,7 +305,7 @@ async fn a_token_is_revoked_by_a_prefix_after_a_yes() {
 }
 
 #[tokio::test]
-async fn an_approval_names_the_fingerprint_and_the_facts_that_were_seen() {
+async fn approval_sends_reviewed_fingerprint_and_facts_revision() {
     let line = format!("node approve aa --fingerprint sha256:{} --role worker --name n5", "ab".repeat(32));
     let ran = run(&line, mk_world()).await;
     assert_eq!((ran.outcome.is_ok(), ran.out.as_str()), (true, "node/aa01 approved\n"));
@@ -317,7 +317,7 @@ async fn an_approval_names_the_fingerprint_and_the_facts_that_were_seen() {
 }
 
 #[tokio::test]
-async fn a_fingerprint_that_differs_approves_nothing() {
+async fn fingerprint_mismatch_approves_nothing() {
     let line = format!("node approve aa --fingerprint sha256:{}", "cd".repeat(32));
     let ran = run(&line, mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::Conflict);
@@ -325,7 +325,7 @@ async fn a_fingerprint_that_differs_approves_nothing() {
 }
 
 #[tokio::test]
-async fn at_a_terminal_the_whole_fingerprint_is_shown_and_asked_for() {
+async fn interactive_approval_shows_full_fingerprint() {
     let ran = run_with("node approve aa", mk_world(), Some("n\n")).await;
     assert_eq!(ran.failure().exit, Exit::Failed);
     assert!(ran.err.contains(&"ab".repeat(32)) && ran.err.contains("Claimed by the machine"), "{}", ran.err);
@@ -337,7 +337,7 @@ async fn at_a_terminal_the_whole_fingerprint_is_shown_and_asked_for() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_taken_back_is_asked_for_and_the_rest_is_not() {
+async fn only_irreversible_node_actions_require_confirmation() {
     for (action, done) in [("retry", "retried"), ("lock", "locked"), ("unlock", "unlocked")] {
         let ran = run(&format!("node {action} n1 --reason why"), mk_world()).await;
         assert_eq!(ran.out, format!("node/7f3c {done}\n"));
@@ -354,7 +354,7 @@ async fn what_cannot_be_taken_back_is_asked_for_and_the_rest_is_not() {
 }
 
 #[tokio::test]
-async fn a_join_command_is_for_the_only_cluster() {
+async fn join_command_output_and_approval_notes() {
     let ran = run("join-command --role control-plane", mk_world()).await;
     assert_eq!(ran.out, "kubeadm join …\n");
     assert!(ran.err.contains("This line is a secret"), "{}", ran.err);
@@ -372,7 +372,7 @@ async fn a_join_command_is_for_the_only_cluster() {
 }
 
 #[tokio::test]
-async fn snippets_are_filled_in_from_the_servers_status() {
+async fn snippets_use_values_from_server_status() {
     let ran = run("snippet kernel-args", mk_world()).await;
     assert_eq!(ran.out, format!("muster.server=192.0.2.1:9443 muster.ca={PIN}\n"));
     let (_folder, path) = mk_file(&format!("mst-abcd1234-{}\n", "x".repeat(32)));

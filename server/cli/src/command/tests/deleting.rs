@@ -1,4 +1,4 @@
-//! Clusters that go.
+//! Tests of cluster deletion and node removal.
 
 use muster_proto::admin::v1::Token;
 use tonic::Status;
@@ -17,7 +17,7 @@ fn world() -> World {
 }
 
 #[tokio::test]
-async fn whoever_deletes_a_cluster_is_told_what_goes_with_it_and_asked() {
+async fn cluster_delete_shows_summary_and_requires_confirmation() {
     let refused = run("cluster delete prod", world()).await;
     assert_eq!(refused.failure().exit, Exit::Usage);
     let refused = run_with("cluster delete prod", world(), Some("n\n")).await;
@@ -43,7 +43,7 @@ async fn whoever_deletes_a_cluster_is_told_what_goes_with_it_and_asked() {
 }
 
 #[tokio::test]
-async fn only_the_nodes_of_the_cluster_itself_count() {
+async fn cluster_delete_counts_only_own_nodes() {
     let mut world = world();
     world.clusters.push(mk_cluster("lab"));
     world.nodes.push(mk_node("bb02", "n9", "Ready"));
@@ -53,7 +53,7 @@ async fn only_the_nodes_of_the_cluster_itself_count() {
 }
 
 #[tokio::test]
-async fn whoever_builds_a_cluster_again_is_told_how_its_name_is_freed() {
+async fn cluster_name_conflict_suggests_apply_or_delete() {
     let taken = World { refuse: Some(Status::already_exists("cluster \"prod\" exists already")), ..world() };
     let ran = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", taken).await;
     assert_eq!(ran.failure().exit, Exit::Conflict);
@@ -63,13 +63,13 @@ async fn whoever_builds_a_cluster_again_is_told_how_its_name_is_freed() {
 }
 
 #[tokio::test]
-async fn whoever_removes_a_node_is_told_what_has_to_be_cleaned_and_where_it_was() {
+async fn node_remove_prints_cleanup_steps_and_former_placement() {
     let mut world = world();
     world.nodes[0].pool = "worker".into();
     let ran = run("node remove n1 --yes", world).await;
     assert!(ran.err.contains("kubeadm reset -f"), "{}", ran.err);
     assert!(ran.err.contains("--cluster prod --pool worker --name n1"), "{}", ran.err);
-    // A machine that waits for an operator has neither a place nor anything to clean.
+    // A machine pending approval has no pool and nothing to clean up.
     let ran = run("node remove aa01 --yes", mk_world()).await;
     assert!(!ran.err.contains("kubeadm reset") && !ran.err.contains("--pool"), "{}", ran.err);
 }

@@ -1,4 +1,4 @@
-//! The members of a cluster's etcd: listed, described, taken out.
+//! Tests of listing, describing and removing etcd members.
 
 use muster_proto::admin::v1::{Etcd, EtcdMember};
 
@@ -35,7 +35,7 @@ const TABLE: &str = "ID                 NAME     ROLE      STARTED   HEALTHY   V
                      f1                 <none>   learner   no        no        <none>    https://192.0.2.1:2380   being taken out\n";
 
 #[tokio::test]
-async fn members_are_listed_and_it_is_said_if_that_is_not_how_they_are_now() {
+async fn etcd_list_shows_members_and_warns_when_stale() {
     for line in ["etcd list prod", "etcd list", "etcd list --cluster prod"] {
         let ran = run(line, mk_observed("")).await;
         assert_eq!((ran.out.as_str(), ran.err.as_str()), (TABLE, ""), "{line}: {:?}", ran.outcome);
@@ -56,7 +56,7 @@ async fn members_are_listed_and_it_is_said_if_that_is_not_how_they_are_now() {
 }
 
 #[tokio::test]
-async fn a_cluster_whose_etcd_nobody_looks_at_says_why() {
+async fn etcd_list_explains_missing_observation() {
     let unobserved = World { clusters: vec![mk_cluster("prod")], ..World::default() };
     let ran = run("etcd list prod", unobserved).await;
     assert_eq!(ran.failure().exit, Exit::Conflict);
@@ -68,7 +68,7 @@ async fn a_cluster_whose_etcd_nobody_looks_at_says_why() {
 }
 
 #[tokio::test]
-async fn a_member_is_taken_out_by_id_or_prefix_after_a_question() {
+async fn etcd_remove_accepts_prefix_and_requires_confirmation() {
     let ran = run("etcd remove prod 8e9e0 --yes --reason gone", mk_observed("")).await;
     assert_eq!(ran.outcome, Ok(Exit::Done));
     assert_eq!(ran.fake.world().changes, ["remove-etcd c-prod 8e9e05c52164694d gone"]);
@@ -86,7 +86,7 @@ async fn a_member_is_taken_out_by_id_or_prefix_after_a_question() {
 }
 
 #[tokio::test]
-async fn a_member_that_is_not_there_or_not_one_is_refused_before_anything_is_sent() {
+async fn etcd_remove_rejects_unknown_or_ambiguous_member() {
     for (line, word) in
         [("etcd remove prod 77 --yes", "no member"), ("etcd remove prod 8e9e --yes", "8e9e05c52164694d, 8e9e22")]
     {
@@ -99,7 +99,7 @@ async fn a_member_that_is_not_there_or_not_one_is_refused_before_anything_is_sen
 }
 
 #[tokio::test]
-async fn a_permit_is_freed_only_after_the_members_of_etcd_were_shown_and_the_operator_said_yes() {
+async fn permit_free_shows_etcd_members_and_requires_confirmation() {
     let permit =
         muster_proto::admin::v1::Permit { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
     let world = || World { permits: vec![permit.clone()], ..mk_observed("") };

@@ -1,4 +1,4 @@
-//! A rack from an inventory.
+//! Tests of inventory import and batch approval.
 
 use muster_cluster::{ClusterSpec, Pool, Role};
 use muster_proto::admin::v1::ApplyClusterResponse;
@@ -25,7 +25,7 @@ fn mk_rack() -> World {
 }
 
 #[tokio::test]
-async fn an_inventory_names_machines_in_the_clusters_pools_and_admits_nobody() {
+async fn inventory_import_adds_named_nodes_without_approving() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("rack.csv");
     std::fs::write(&path, "name,mac\nw2,52:54:00:00:00:02\n").unwrap();
@@ -38,7 +38,7 @@ async fn an_inventory_names_machines_in_the_clusters_pools_and_admits_nobody() {
 }
 
 #[tokio::test]
-async fn all_machines_that_the_file_names_are_let_in_after_one_look_at_what_differs() {
+async fn approve_matching_shows_differences_and_approves_named_nodes() {
     let ran = run("node approve --matching --yes", mk_rack()).await;
     assert!(ran.err.contains("it does not have 192.0.2.12"), "{}", ran.err);
     let world = ran.fake.world();
@@ -50,7 +50,7 @@ async fn all_machines_that_the_file_names_are_let_in_after_one_look_at_what_diff
 }
 
 #[tokio::test]
-async fn workers_that_lost_their_keys_take_their_own_places_by_one_command() {
+async fn approve_returned_replaces_former_workers() {
     let facts = |serial: &str| muster_cluster::Facts { serial: serial.into(), ..Default::default() };
     let of = |id: &str, name: &str, phase: &str, serial: &str| Node {
         cluster: "prod".into(),
@@ -79,7 +79,7 @@ async fn workers_that_lost_their_keys_take_their_own_places_by_one_command() {
 }
 
 #[tokio::test]
-async fn with_a_file_of_fingerprints_a_matching_worker_that_it_does_not_list_is_left_out() {
+async fn approve_matching_excludes_worker_missing_from_fingerprint_file() {
     let (folder, mut world, key) = (tempfile::tempdir().unwrap(), mk_rack(), format!("sha256:{}", "ab".repeat(32)));
     world.nodes[0].key_fingerprint.clone_from(&key);
     let path = folder.path().join("keys");

@@ -1,4 +1,4 @@
-//! The names that an operator gives, and commands for several nodes at once.
+//! Tests of node naming, and of commands that act on several nodes.
 
 use muster_proto::admin::v1::NameOffer;
 
@@ -23,7 +23,7 @@ fn names(ran: &Ran) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_question_offers_the_host_name_and_nobody_gets_it_unasked() {
+async fn hostname_is_suggested_but_never_used_without_prompt() {
     for (answers, name) in [("y\n\n", "h1"), ("y\nNo Name\nw7\n", "w7")] {
         let ran = run_with("node approve h1 --role worker", rack(), Some(answers)).await;
         assert!(ran.err.contains("Name [h1]: "), "{}", ran.err);
@@ -34,7 +34,7 @@ async fn the_question_offers_the_host_name_and_nobody_gets_it_unasked() {
 }
 
 #[tokio::test]
-async fn all_that_wait_are_let_in_after_one_question_and_a_name_that_two_claim_goes_to_neither() {
+async fn approve_all_prompts_once_and_generates_names_on_conflict() {
     let ran = run_with("node approve --all --role worker", rack(), Some("y\n")).await;
     assert_eq!(ran.err.matches("[y/N]").count(), 1);
     assert!(ran.err.contains("2 machines claim the name ubuntu") && ran.err.contains("sha256:abab"), "{}", ran.err);
@@ -44,7 +44,7 @@ async fn all_that_wait_are_let_in_after_one_question_and_a_name_that_two_claim_g
 }
 
 #[tokio::test]
-async fn with_a_file_of_fingerprints_a_machine_that_it_lacks_or_has_another_key_for_is_left_out() {
+async fn fingerprint_file_excludes_missing_and_mismatched_machines() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("keys");
     std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
@@ -56,7 +56,7 @@ async fn with_a_file_of_fingerprints_a_machine_that_it_lacks_or_has_another_key_
 }
 
 #[tokio::test]
-async fn control_planes_are_let_in_together_only_if_the_command_names_each() {
+async fn control_plane_batch_approval_requires_explicit_names() {
     let ran = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
     assert_eq!((ran.failure().exit, names(&ran).len()), (Exit::Conflict, 0));
     assert_eq!(names(&run_with("node approve h1 h2 --role control-plane", rack(), Some("y\n")).await), ["h1", "h2"]);
@@ -65,7 +65,7 @@ async fn control_planes_are_let_in_together_only_if_the_command_names_each() {
 }
 
 #[tokio::test]
-async fn several_nodes_are_decided_on_by_names_or_labels_and_none_if_one_is_mistyped() {
+async fn batch_actions_resolve_all_nodes_before_changing_any() {
     let changes = |ran: Ran| ran.fake.world().changes.len();
     assert_eq!(changes(run("node lock n1 n2 n1", mk_world()).await), 2);
     assert_eq!(changes(run("node lock n1 n9", mk_world()).await), 0);
@@ -77,7 +77,7 @@ async fn several_nodes_are_decided_on_by_names_or_labels_and_none_if_one_is_mist
 }
 
 #[tokio::test]
-async fn since_takes_a_date() {
+async fn since_accepts_dates_times_and_durations() {
     for since in ["2026-11-22T11:00", "2026-11-22T12:00:00+01:00", "1h"] {
         let ran = run(&format!("events --since {since}"), mk_world()).await;
         assert_eq!(ran.fake.world().event_requests[0].since, at(3600), "{since}");
@@ -87,7 +87,7 @@ async fn since_takes_a_date() {
 }
 
 #[tokio::test]
-async fn a_backup_that_is_refused_leaves_no_key_file() {
+async fn rejected_backup_leaves_no_key_file() {
     let folder = tempfile::tempdir().unwrap();
     let ran = run(&format!("backup {0}/b --key-file {0}/k", folder.path().display()), mk_world()).await;
     assert!(ran.outcome.is_err());

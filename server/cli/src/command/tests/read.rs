@@ -1,4 +1,4 @@
-//! Reading: get, describe, status, events, logs, version.
+//! Tests of the read-only commands: get, describe, status, events, logs and version.
 
 use muster_proto::admin::v1::{
     Event, LogLine, Permit, Token,
@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 use super::*;
 
 #[tokio::test]
-async fn nodes_are_listed_by_name_and_those_without_one_at_the_end() {
+async fn nodes_are_sorted_by_name_with_unnamed_last() {
     let mut world = mk_world();
     world.nodes.reverse();
     let ran = run("get nodes", world).await;
@@ -24,7 +24,7 @@ async fn nodes_are_listed_by_name_and_those_without_one_at_the_end() {
 }
 
 #[tokio::test]
-async fn below_a_table_is_the_command_for_each_that_waits_for_an_operator() {
+async fn node_table_is_followed_by_next_commands() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01 --fingerprint sha256:ab".into();
     let ran = run("get nodes", world).await;
@@ -39,7 +39,7 @@ async fn below_a_table_is_the_command_for_each_that_waits_for_an_operator() {
 }
 
 #[tokio::test]
-async fn nodes_are_picked_by_pool_role_and_phase_and_nothing_else_is() {
+async fn pool_role_and_phase_filters_apply_only_to_nodes() {
     let ran = run("get nodes --pool gpu --role worker --phase Failed", mk_world()).await;
     let asked = ran.fake.world().node_requests.remove(0);
     assert_eq!((asked.pool.as_str(), asked.role.as_str(), asked.phase().as_str_name()), ("gpu", "worker", "Failed"));
@@ -47,7 +47,7 @@ async fn nodes_are_picked_by_pool_role_and_phase_and_nothing_else_is() {
 }
 
 #[tokio::test]
-async fn a_host_name_shows_a_machine_and_changes_none() {
+async fn hostname_selects_node_for_reads_but_not_changes() {
     let mut world = mk_world();
     world.nodes[2].facts.as_mut().unwrap().hostname = "h17".into();
     let ran = run("get nodes h17 -o name", World { nodes: world.nodes.clone(), ..mk_world() }).await;
@@ -59,7 +59,7 @@ async fn a_host_name_shows_a_machine_and_changes_none() {
 }
 
 #[tokio::test]
-async fn an_empty_list_is_words_for_people_and_an_empty_list_for_programs() {
+async fn empty_list_prints_message_or_empty_json_list() {
     let ran = run("get nodes", World::default()).await;
     assert_eq!(
         (ran.out.as_str(), ran.err.as_str()),
@@ -71,7 +71,7 @@ async fn an_empty_list_is_words_for_people_and_an_empty_list_for_programs() {
 }
 
 #[tokio::test]
-async fn one_node_is_a_node_and_not_a_list() {
+async fn single_node_is_not_wrapped_in_list() {
     let ran = run("get nodes 7f3 -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Node".into(), &"7f3c".into()));
@@ -83,7 +83,7 @@ async fn one_node_is_a_node_and_not_a_list() {
 }
 
 #[tokio::test]
-async fn an_id_that_is_not_one_node_is_a_conflict() {
+async fn ambiguous_or_unknown_node_id_is_conflict() {
     let ran = run("get node 7f", mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::Conflict);
     assert!(ran.failure().message.contains("7f3c (n1), 7f99 (n2)"), "{}", ran.failure());
@@ -92,7 +92,7 @@ async fn an_id_that_is_not_one_node_is_a_conflict() {
 }
 
 #[tokio::test]
-async fn labels_pick_among_nodes_and_nothing_else_has_them() {
+async fn label_selector_filters_nodes_and_is_rejected_for_permits() {
     let mut world = mk_world();
     world.nodes[1].facts.as_mut().unwrap().labels.insert("rack".into(), "r1".into());
     let ran = run("get nodes -l rack=r1 -o name", world).await;
@@ -101,7 +101,7 @@ async fn labels_pick_among_nodes_and_nothing_else_has_them() {
 }
 
 #[tokio::test]
-async fn a_token_keeps_its_own_kind_inside_a_list() {
+async fn token_keeps_own_kind_field_inside_list() {
     let token = Token { id: "abcd1234".into(), kind: "enrolment".into(), ..Token::default() };
     let world = || World { tokens: vec![token.clone()], ..mk_world() };
     let value: serde_json::Value = serde_json::from_str(&run("get tokens abcd -o json", world()).await.out).unwrap();
@@ -123,7 +123,7 @@ async fn clusters_pools_and_permits_are_listed() {
 }
 
 #[tokio::test]
-async fn watching_nodes_prints_one_header_and_only_what_changed() {
+async fn node_watch_prints_one_header_and_only_changes() {
     let mut world = mk_world();
     world.moves = vec![mk_node("7f3c", "n1", "Ready"), mk_node("7f99", "n2", "Ready")];
     let (out, _) = run_until("get nodes -w", world, |written| written.out().lines().count() == 5).await;
@@ -144,7 +144,7 @@ async fn watching_nodes_prints_one_header_and_only_what_changed() {
 }
 
 #[tokio::test]
-async fn watching_as_json_is_one_document_per_line() {
+async fn json_watch_prints_one_document_per_line() {
     let (out, _) = run_until("get nodes -w -o json", mk_world(), |written| written.out().lines().count() == 3).await;
     for line in out.lines() {
         let value: serde_json::Value = serde_json::from_str(line).unwrap();
@@ -153,7 +153,7 @@ async fn watching_as_json_is_one_document_per_line() {
 }
 
 #[tokio::test]
-async fn a_watch_prints_what_comes_and_says_what_went_even_while_it_was_broken() {
+async fn watch_reports_additions_and_removals_across_reconnect() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("get clusters -w -o name");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -189,7 +189,7 @@ async fn a_watch_prints_what_comes_and_says_what_went_even_while_it_was_broken()
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_watch_says_that_no_server_answers_and_goes_on_and_calls_a_removed_node_by_its_name() {
+async fn watch_warns_during_outage_and_names_removed_node() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("get nodes -w");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -216,7 +216,7 @@ async fn a_watch_says_that_no_server_answers_and_goes_on_and_calls_a_removed_nod
 }
 
 #[tokio::test]
-async fn the_note_on_a_machine_like_a_removed_one_depends_on_a_field_and_not_on_its_words() {
+async fn note_depends_on_like_removed_field_not_message_text() {
     for like_removed in [false, true] {
         let mut world = mk_world();
         let node = &mut world.nodes[2];
@@ -227,7 +227,7 @@ async fn the_note_on_a_machine_like_a_removed_one_depends_on_a_field_and_not_on_
 }
 
 #[tokio::test]
-async fn describing_a_node_ends_with_events_and_the_next_action() {
+async fn describe_node_ends_with_events_and_next_step() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01".into();
     world.events = vec![Event { reason: Reason::NodeApproved.into(), at: at(5), ..Event::default() }];
@@ -240,7 +240,7 @@ async fn describing_a_node_ends_with_events_and_the_next_action() {
 }
 
 #[tokio::test]
-async fn a_thing_to_describe_may_be_written_in_one_word_or_two() {
+async fn describe_accepts_slash_or_space_after_kind() {
     for line in ["describe cluster prod", "describe cluster/prod", "cluster describe prod"] {
         assert!(run(line, mk_world()).await.out.starts_with("Name:             prod\n"), "{line}");
     }
@@ -250,7 +250,7 @@ async fn a_thing_to_describe_may_be_written_in_one_word_or_two() {
 }
 
 #[tokio::test]
-async fn status_prints_before_its_exit_code_tells() {
+async fn status_prints_summary_and_sets_exit_code() {
     let ran = run("status", mk_world()).await;
     assert!(ran.outcome == Ok(Exit::NeedsPerson) && ran.out.starts_with("1 thing needs you: "), "{}", ran.out);
     let ran = run("status", World { nodes: Vec::new(), ..mk_world() }).await;
@@ -264,7 +264,7 @@ async fn status_prints_before_its_exit_code_tells() {
 }
 
 #[tokio::test]
-async fn events_are_asked_for_by_node_and_time() {
+async fn events_are_filtered_by_node_and_time() {
     let world = World { events: vec![Event { sequence: 4, ..Event::default() }], ..mk_world() };
     let ran = run("events --node n1 --since 1h -o name", world).await;
     assert_eq!(ran.out, "event/4\n");
@@ -273,14 +273,14 @@ async fn events_are_asked_for_by_node_and_time() {
 }
 
 #[tokio::test]
-async fn an_event_whose_reason_only_a_newer_server_knows_is_shown_without_it() {
+async fn event_with_unknown_reason_is_shown_without_reason() {
     let events = vec![Event { reason: 9_999, message: "news".into(), ..Event::default() }];
     let ran = run("events -o json", World { events, ..mk_world() }).await;
     assert!(ran.out.contains("news") && !ran.out.contains("reason"), "{:?} {}", ran.outcome, ran.out);
 }
 
 #[tokio::test]
-async fn watched_events_come_as_they_happen() {
+async fn event_watch_streams_events() {
     let event = |sequence| Event { sequence, at: at(1), r#type: Type::Normal.into(), ..Event::default() };
     let world = World { events: vec![event(1), event(2)], ..mk_world() };
     let (out, _) = run_until("events -w", world, |written| written.out().lines().count() == 3).await;
@@ -288,7 +288,7 @@ async fn watched_events_come_as_they_happen() {
 }
 
 #[tokio::test]
-async fn logs_are_the_text_and_cannot_steer_the_terminal() {
+async fn logs_escape_terminal_control_sequences() {
     let line = LogLine { at: at(0), step: "join".into(), text: "[preflight] \u{1b}]0;x\u{7} ok".into() };
     let world = || World { logs: vec![line.clone()], ..mk_world() };
     let ran = run("logs node/n1", world()).await;
@@ -298,7 +298,7 @@ async fn logs_are_the_text_and_cannot_steer_the_terminal() {
 }
 
 #[tokio::test]
-async fn a_version_without_a_server_is_still_this_programs() {
+async fn version_prints_client_version_when_server_is_unreachable() {
     let ran = run("version", mk_world()).await;
     assert_eq!(ran.out, "client: 0.1.0\nserver: 0.1.0\n");
     let ran = run("version -o json", World { refuse: Some(tonic::Status::unavailable("x")), ..World::default() }).await;
@@ -308,7 +308,7 @@ async fn a_version_without_a_server_is_still_this_programs() {
 }
 
 #[tokio::test]
-async fn a_refusal_has_its_exit_and_its_words() {
+async fn grpc_errors_map_to_exit_codes_and_keep_message() {
     let refusals = [
         (tonic::Status::permission_denied("operators only"), Exit::NotAllowed),
         (tonic::Status::unavailable("no leader"), Exit::Unreachable),
@@ -323,7 +323,7 @@ async fn a_refusal_has_its_exit_and_its_words() {
 }
 
 #[tokio::test]
-async fn a_status_that_no_majority_confirms_is_shown_all_the_same_and_the_exit_code_tells() {
+async fn status_without_quorum_is_printed_and_exits_unreachable() {
     let status = Status { stale: true, ..mk_status() };
     let ran = run("status", World { status, ..mk_world() }).await;
     assert_eq!(ran.outcome, Ok(Exit::Unreachable));
@@ -332,7 +332,7 @@ async fn a_status_that_no_majority_confirms_is_shown_all_the_same_and_the_exit_c
 }
 
 #[tokio::test]
-async fn the_audit_log_is_a_table_for_people_and_left_as_it_is_in_an_export() {
+async fn audit_list_prints_table_and_export_is_verbatim() {
     let record = r#"{"sequence":1,"at_ms":1795305600000,"by":"spiffe://f/operator/ann","action":"ApproveNode","what":"node n7","previous":"00"}"#;
     let record = record.replace("\"00\"", &format!("\"{}\"", "0".repeat(64)));
     let world = || World { audit: vec![record.clone(), "{\"signed\":1}".to_owned()], ..mk_world() };
@@ -347,7 +347,7 @@ async fn the_audit_log_is_a_table_for_people_and_left_as_it_is_in_an_export() {
 }
 
 #[tokio::test]
-async fn a_link_for_another_device_is_data_and_how_it_is_used_is_words() {
+async fn dashboard_link_goes_to_stdout_and_instructions_to_stderr() {
     let ran = run("dashboard --link", World::default()).await;
     assert_eq!(ran.out, "https://m/sign-in?code=1\n");
     assert!(

@@ -1,4 +1,4 @@
-//! Muster's own servers: listing, letting in, promoting, removing, moving leadership.
+//! Tests of listing, approving, promoting and removing servers, and of leadership transfer.
 
 use muster_proto::admin::v1::{Server, ServerList};
 
@@ -34,7 +34,7 @@ fn mk_servers() -> World {
 }
 
 #[tokio::test]
-async fn servers_are_listed_with_their_place_and_what_is_not_known_is_said_to_be() {
+async fn server_list_shows_log_positions_or_unknown() {
     let table = "ID   ADDRESS         STATE      ROLE      TERM      INDEX     LAG       VERSION\n\
                  1    10.0.0.1:9446   Leader     voter     3         100       0         0.2.0\n\
                  2    10.0.0.2:9446   Follower   voter     3         96        4         0.2.0\n\
@@ -51,7 +51,7 @@ async fn servers_are_listed_with_their_place_and_what_is_not_known_is_said_to_be
 }
 
 #[tokio::test]
-async fn a_stale_list_says_whose_it_is_in_words_and_in_json() {
+async fn stale_server_list_is_marked_in_text_and_json() {
     let ran = run("server list --stale --all", mk_servers()).await;
     assert!(ran.err.ends_with("stale: what server 1 has at index 100; nobody confirmed it\n"), "{}", ran.err);
     let asked = ran.fake.world().server_requests[0];
@@ -64,7 +64,7 @@ async fn a_stale_list_says_whose_it_is_in_words_and_in_json() {
 }
 
 #[tokio::test]
-async fn below_the_list_stands_what_each_server_suffers_from() {
+async fn server_list_prints_status_messages_except_for_pending() {
     let mut world = mk_servers();
     world.servers.items[1].message = "its clock is 1 h ahead of what most voters' clocks say: set it".into();
     world.servers.items[3].message = "compare its key".into();
@@ -73,7 +73,7 @@ async fn below_the_list_stands_what_each_server_suffers_from() {
 }
 
 #[tokio::test]
-async fn without_a_leader_the_way_to_a_stale_list_is_named() {
+async fn server_list_without_leader_suggests_stale_flag() {
     let world = || World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let ran = run("server list", world()).await;
     assert_eq!(ran.failure().exit, Exit::Unreachable);
@@ -82,14 +82,14 @@ async fn without_a_leader_the_way_to_a_stale_list_is_named() {
 }
 
 #[tokio::test]
-async fn whoever_removes_a_server_without_a_majority_is_told_how_the_survivor_goes_on() {
+async fn server_remove_without_quorum_suggests_lead_alone() {
     let world = World { refuse: Some(tonic::Status::unavailable("no leader")), ..mk_servers() };
     let ran = run("server remove 2 --yes --force", world).await;
     assert!(ran.failure().next.as_ref().unwrap().contains("muster storage lead-alone"));
 }
 
 #[tokio::test]
-async fn a_server_token_is_made_here_and_only_its_public_key_is_told_of() {
+async fn server_token_create_sends_only_hash() {
     let ran = run("server token create", mk_servers()).await;
     let lines: Vec<&str> = ran.out.lines().collect();
     let sent = ran.fake.world().new_server_tokens[0].clone();
@@ -107,7 +107,7 @@ async fn a_server_token_is_made_here_and_only_its_public_key_is_told_of() {
 }
 
 #[tokio::test]
-async fn a_server_is_approved_by_the_fingerprint_that_was_compared() {
+async fn server_approval_requires_matching_fingerprint() {
     let fingerprint = format!("sha256:{}", "ab".repeat(32));
     let ran = run(&format!("server approve 4 --fingerprint {fingerprint}"), mk_servers()).await;
     assert_eq!((ran.out.as_str(), &ran.outcome), ("server/4 approved\n", &Ok(Exit::Done)));
@@ -127,7 +127,7 @@ async fn a_server_is_approved_by_the_fingerprint_that_was_compared() {
 }
 
 #[tokio::test]
-async fn removing_asks_first_and_says_what_is_left_to_do() {
+async fn server_remove_requires_confirmation_and_prints_cleanup_hint() {
     assert_eq!(run("server remove 2", mk_servers()).await.failure().exit, Exit::Usage, "nobody can be asked");
     let ran = run("server remove 2 --yes --force --reason burned", mk_servers()).await;
     assert_eq!(ran.out, "server/2 removed\n");
@@ -137,7 +137,7 @@ async fn removing_asks_first_and_says_what_is_left_to_do() {
 }
 
 #[tokio::test]
-async fn promoting_transferring_and_snapshots_say_what_they_did() {
+async fn promote_transfer_and_snapshot_print_their_outcome() {
     let ran = run("server promote 3", mk_servers()).await;
     assert_eq!(
         (ran.out.as_str(), ran.fake.world().changes.clone()),
@@ -156,7 +156,7 @@ async fn promoting_transferring_and_snapshots_say_what_they_did() {
 }
 
 #[tokio::test]
-async fn two_voters_are_warned_of_where_they_are_made_and_where_they_are_seen() {
+async fn two_voters_trigger_warning_in_list_promote_and_status() {
     let warning = "2 voters are worse than one: if either is lost, the fleet stops; muster server promote";
     assert!(run("server list", mk_servers()).await.err.starts_with(warning));
     let founded = || {
@@ -171,7 +171,7 @@ async fn two_voters_are_warned_of_where_they_are_made_and_where_they_are_seen() 
 }
 
 #[tokio::test]
-async fn one_server_is_described_with_its_events_and_the_status_shows_all() {
+async fn describe_server_shows_events_and_status_lists_servers() {
     let ran = run("describe server 4", mk_servers()).await;
     for part in
         ["Id:", "State:            Pending", "Key fingerprint:  sha256:abab", "Asked from:       192.0.2.7", "Events:"]
@@ -189,7 +189,7 @@ async fn one_server_is_described_with_its_events_and_the_status_shows_all() {
 }
 
 #[tokio::test]
-async fn an_upgrade_says_what_it_waits_for_and_ends_by_an_operators_word() {
+async fn upgrade_status_is_shown_and_finish_requires_confirmation() {
     let world = || {
         let mut world = mk_servers();
         world.servers.upgrade = "the upgrade waits for server 2".into();

@@ -1,10 +1,10 @@
-//! What people type by habit or by half: other words for lists, a name alone, and completion.
+//! Tests of command aliases, lookup by bare name, and shell completion.
 
 use super::*;
 use crate::command::completion::Wanted;
 
 #[tokio::test]
-async fn nodes_and_permits_are_listed_like_tokens_and_clusters() {
+async fn list_and_describe_aliases_match_canonical_commands() {
     let habits = [
         ("node list", "get nodes"),
         ("nodes", "get nodes"),
@@ -19,14 +19,14 @@ async fn nodes_and_permits_are_listed_like_tokens_and_clusters() {
 }
 
 #[tokio::test]
-async fn a_name_alone_is_described_and_candidates_are_listed_if_several_fit() {
+async fn describe_resolves_bare_name_or_lists_ambiguous_matches() {
     for (name, found) in [("n1", "node/"), ("aa0", "node/"), ("prod", "cluster/prod")] {
         let ran = run(&format!("describe {name} -o name"), mk_world()).await;
         assert!(ran.out.starts_with(found), "{name}: {:?} {}", ran.outcome, ran.out);
     }
     let ran = run("describe 7f", mk_world()).await;
     assert_eq!(ran.failure().message, "\"7f\" fits 2:\n  node/7f3c (n1)\n  node/7f99 (n2)");
-    // A machine that claims the name of a cluster does not take its place.
+    // A machine that reports a cluster's name as its hostname does not shadow the cluster.
     let mut world = mk_world();
     world.nodes[2].facts = Some(Facts { hostname: "prod".into(), ..Facts::default() }.into());
     let ran = run("describe prod", world).await;
@@ -35,7 +35,7 @@ async fn a_name_alone_is_described_and_candidates_are_listed_if_several_fit() {
 }
 
 #[tokio::test]
-async fn names_are_completed_where_the_parser_takes_one() {
+async fn names_are_completed_only_for_name_arguments() {
     let mut world = mk_world();
     world.nodes.push(mk_node("bb02", "n$(reboot)", "Ready"));
     let (session, _fake) = mk_session(world).await;

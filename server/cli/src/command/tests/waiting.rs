@@ -1,4 +1,4 @@
-//! Waiting, over streams that break and for what takes too long.
+//! Tests of `muster wait`, including broken streams and timeouts.
 
 use muster_proto::admin::v1::condition::Status::{False, True};
 
@@ -6,20 +6,20 @@ use super::*;
 use crate::verdict::tests::{mk_condition, mk_conditions};
 
 #[tokio::test]
-async fn a_node_that_is_already_so_ends_the_wait_at_once() {
+async fn wait_returns_immediately_if_condition_already_holds() {
     let ran = run("wait node/n1 --for phase=Ready", mk_world()).await;
     assert_eq!((ran.outcome, ran.out.as_str()), (Ok(Exit::Done), "node/7f3c is Ready\n"));
 }
 
 #[tokio::test]
-async fn programs_get_the_node_that_was_waited_for() {
+async fn wait_json_output_is_the_node() {
     let ran = run("wait node/n1 --for phase=Ready -o json", mk_world()).await;
     let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
     assert_eq!((&value["kind"], &value["id"]), (&"Node".into(), &"7f3c".into()));
 }
 
 #[tokio::test]
-async fn progress_is_told_until_the_phase_is_reached() {
+async fn wait_prints_progress_until_phase_is_reached() {
     let mut world = mk_world();
     let rehearsed = Node { rehearsed: true, ..mk_node("7f99", "n2", "Ready") };
     let waiting = Node { message: "kubelet is not up".into(), ..mk_node("7f99", "n2", "WaitingForNodeReady") };
@@ -30,7 +30,7 @@ async fn progress_is_told_until_the_phase_is_reached() {
 }
 
 #[tokio::test]
-async fn a_node_that_never_gets_there_times_out_with_what_was_seen_last() {
+async fn node_wait_timeout_reports_last_observed_state() {
     let ran = run("wait node/n2 --for phase=Ready --timeout 1500ms", mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::TimedOut);
     assert!(ran.failure().message.ends_with("last seen: n2: Joining"), "{}", ran.failure());
@@ -38,7 +38,7 @@ async fn a_node_that_never_gets_there_times_out_with_what_was_seen_last() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_not_here_yet_is_waited_for() {
+async fn wait_covers_node_that_has_not_enrolled_yet() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait node/n7 --for phase=Ready");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -59,7 +59,7 @@ async fn a_node_that_is_not_here_yet_is_waited_for() {
 }
 
 #[tokio::test]
-async fn a_cluster_is_waited_for_until_the_server_counts_enough() {
+async fn cluster_wait_ends_when_ready_counts_are_reached() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait cluster/prod --for control-planes=1,workers=2");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -87,7 +87,7 @@ async fn a_cluster_is_waited_for_until_the_server_counts_enough() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_wait_outlives_an_election() {
+async fn wait_survives_leader_election() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait cluster/prod --for workers=1");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -114,7 +114,7 @@ async fn a_wait_outlives_an_election() {
 }
 
 #[tokio::test]
-async fn a_wait_ends_when_its_cluster_is_deleted() {
+async fn wait_fails_when_cluster_is_deleted() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait cluster/prod --for workers=1");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -129,27 +129,28 @@ async fn a_wait_ends_when_its_cluster_is_deleted() {
 }
 
 #[tokio::test]
-async fn a_cluster_that_stays_short_times_out() {
+async fn cluster_wait_times_out_with_too_few_nodes() {
     let ran = run("wait cluster/prod --for workers=5 --timeout 1500ms", mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::TimedOut);
     assert!(ran.failure().message.ends_with("last seen: control planes 0/0, workers 0/5"), "{}", ran.failure());
 }
 
 #[tokio::test]
-async fn a_condition_of_the_wrong_kind_is_refused() {
+async fn wait_rejects_condition_for_wrong_subject_kind() {
     assert_eq!(run("wait node/n1 --for workers=1", mk_world()).await.failure().exit, Exit::Usage);
     assert_eq!(run("wait cluster/prod --for phase=Ready", mk_world()).await.failure().exit, Exit::Usage);
     assert_eq!(run("wait cluster/zz --for workers=1", mk_world()).await.failure().exit, Exit::Conflict);
 }
 
 #[tokio::test]
-async fn a_phase_that_does_not_exist_is_refused_and_the_one_that_is_meant_is_named() {
+async fn wait_rejects_unknown_phase_with_suggestion() {
     let ran = run("wait node/n1 --for phase=Redy", mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::Invalid);
     assert!(ran.failure().message.contains("did you mean Ready?"), "{}", ran.failure());
 }
 
-/// Creates a world whose cluster has the one control plane that it wants, and one False condition.
+/// Creates a world whose cluster has its 1 desired control plane and the condition `kind` set to
+/// False.
 fn mk_world_with(kind: &str) -> World {
     let mut world = mk_world();
     let cluster = &mut world.clusters[0];
@@ -159,7 +160,7 @@ fn mk_world_with(kind: &str) -> World {
 }
 
 #[tokio::test]
-async fn a_cluster_is_ready_only_with_a_working_control_plane_and_dns() {
+async fn cluster_ready_requires_healthy_control_plane_and_dns() {
     for (goal, kind) in
         [("ready", "DNSReady"), ("control-planes=1", "EtcdQuorum"), ("condition=nodesready", "NodesReady")]
     {
@@ -183,7 +184,7 @@ async fn a_cluster_is_ready_only_with_a_working_control_plane_and_dns() {
 }
 
 #[tokio::test]
-async fn a_condition_is_waited_for_by_a_type_of_its_subject() {
+async fn wait_accepts_only_condition_types_of_its_subject() {
     let mut world = mk_world();
     world.nodes[0].conditions = vec![mk_condition("NodeReady", True, "Ready", &[])];
     assert_eq!(

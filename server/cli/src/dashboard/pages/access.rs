@@ -1,4 +1,4 @@
-//! The access page: permits, tokens, certificates, and forms to add another machine.
+//! The access page: permits, tokens, certificates, and forms for adding a machine.
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{Token, token::State as TokenState};
@@ -11,7 +11,7 @@ use crate::dashboard::gate::Role;
 use crate::dashboard::machines;
 use crate::show;
 
-/// How many tokens are listed. There is one for each machine that is joining.
+/// Maximum number of tokens listed. There is one token for every joining machine.
 const TOKENS_MAX: usize = 100;
 
 pub(super) fn page(view: &View<'_>) -> Markup {

@@ -1,5 +1,5 @@
-//! Approving machines: one or many after comparing keys, or all that the fleet knows. The request
-//! carries what the screen showed.
+//! Forms for approving machines, either after comparing keys or in bulk for machines that the fleet
+//! recognizes. Each request carries the values that were displayed.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +16,13 @@ use crate::dashboard::choices::{
 };
 use crate::dashboard::machines::{called, waits_for};
 
-/// Separates the form values of one machine. No name, id or fingerprint contains it.
+/// Separator between the fields of an encoded approval. No name, ID or fingerprint contains it.
 const SEPARATOR: char = '|';
-/// At most so many machines are listed that need a question of their own.
+/// Maximum number of listed machines that must be approved individually.
 const APART_MAX: usize = 100;
 
-/// An approval as a form value. The server refuses it if the key or the claims have changed.
+/// Encodes an approval as a form value. The server rejects it if the machine's key or facts have
+/// changed.
 fn packed(request: &ApproveNodeRequest) -> String {
     let ApproveNodeRequest { node, key_fingerprint, facts_revision, cluster, pool, name, replace, .. } = request;
     let replace = if *replace { "replace" } else { "" };
@@ -44,9 +45,10 @@ fn unpacked(text: &str) -> Option<ApproveNodeRequest> {
     })
 }
 
-/// The approvals that a form asks for, and the page to go back to. The fields after `machine` are
-/// about that machine. One that came as `stranger` counts only if it is ticked, or if the operator
-/// has said that no keys were compared.
+/// Parses a submitted form into approval requests and the page to return to.
+///
+/// The fields after a `machine` field apply to that machine. A machine submitted as `stranger` is
+/// included only if it is ticked, or if the user chose to approve without comparing keys.
 pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
     let fields: Vec<(String, String)> = serde_urlencoded::from_bytes(form).ok()?;
     let field = |wanted: &str| fields.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str());
@@ -82,7 +84,7 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
     Some((all, field("back").unwrap_or_default().to_owned()))
 }
 
-/// The approval form for a waiting machine.
+/// Renders the approval form for a pending machine.
 pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     html! {
         section.card {
@@ -102,8 +104,8 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-/// All waiting machines: those that the fleet knows, with how each differs from what is known, and
-/// the others.
+/// Renders the approval page: recognized machines with their differences from the recorded data,
+/// then the other pending machines.
 pub(super) fn page(view: &View<'_>) -> Markup {
     let (back, listed): (Vec<Known<'_>>, Vec<Known<'_>>) =
         known(view, view.role()).into_iter().partition(|known| known.replaces);
@@ -127,7 +129,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     parts::page("Let in", view, &content)
 }
 
-/// Machines that the fleet does not know. Nothing is ticked for the operator.
+/// Renders the bulk approval form for unrecognized machines. No machine is preselected.
 fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
     html! {
         h2 { "New workers" }

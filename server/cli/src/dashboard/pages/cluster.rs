@@ -1,4 +1,4 @@
-//! One cluster: its conditions, components, certificates, snapshots and maintenance.
+//! The cluster page: conditions, components, certificates, snapshots and maintenance.
 
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -14,7 +14,7 @@ use crate::dashboard::machines::{Kind, age, called, waits_for};
 use crate::dashboard::racks::natural;
 use crate::show;
 
-/// The most machines listed. Each of the others has the same buttons on its own page.
+/// Maximum number of machines listed. The others have the same buttons on their own pages.
 const MACHINES_MAX: usize = 50;
 
 /// Renders the page of the named cluster, with status 404 if there is none.
@@ -99,7 +99,7 @@ fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; 
 /// Renders a button that asks for confirmation before it sends `operation` for the object `id`.
 fn confirm(view: &View<'_>, operation: &str, (id, name): (&str, &str), consequence: &str) -> Markup {
     let form = parts::action(&view.visit.here, operation, id, &html! { button { (operation) " " (name) } });
-    // With an id, a question that is open never turns into another one.
+    // The ID keeps a live refresh from turning an open confirmation into a different one.
     html! { div #{ "do-" (operation.to_lowercase()) "-" (id) } { (parts::question(&format!("{operation} …"), consequence, &form)) } }
 }
 
@@ -118,7 +118,8 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
             @for line in &lines { p { (parts::prose(line)) } }
             @if state.cordoned > 0 { p { "Cordoned machines: " (state.cordoned) } } @else if lines.is_empty() { p.quiet { "Nothing is in progress." } }
         }
-        // Resuming would also end Muster's own pauses, which need checks on the command line first.
+        // Resuming would also clear Muster's safety pauses, which must be checked on the command
+        // line first.
         @if view.may(Role::Administer) && (!state.paused || state.safety_pauses.is_empty()) {
             div.actions #steering { (confirm(view, operation, (&cluster.id, &name), consequence)) }
         }
@@ -151,7 +152,7 @@ fn is_control_plane(node: &Node) -> bool {
 
 fn machines(view: &View<'_>, cluster: &str) -> Markup {
     let mut all: Vec<&Node> = view.nodes.values().filter(|it| it.cluster == cluster && !it.name.is_empty()).collect();
-    // A row stays in place when its button is pressed, unless the list is cut short.
+    // Keep a row in place when its button is pressed, unless the list is truncated.
     let is_cut = all.len() > MACHINES_MAX;
     all.sort_by_cached_key(|it| (!is_control_plane(it), is_cut && Kind::of_node(it) == Kind::Good, natural(&it.name)));
     let may_act = view.may(Role::Administer);

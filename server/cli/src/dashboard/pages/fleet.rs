@@ -1,4 +1,4 @@
-//! The first page: how far each cluster is, who waits for a person, and all machines.
+//! The overview page: cluster progress, problems that need attention, and all machines.
 
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
@@ -11,18 +11,18 @@ use crate::dashboard::machines::{self, Kind, Row, Search, age, called, outlook, 
 use crate::show;
 use crate::verdict::Problem;
 
-/// How many rows the table shows at a time. A rack fits on a screen, ten thousand machines don't.
+/// Number of table rows per page.
 const ROWS: usize = 100;
-/// At most this many problems are shown.
+/// Maximum number of problems shown.
 const NAMED: usize = 9;
 
-/// Which part of the table to show.
+/// The filter and paging parameters of the machine table.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(super) struct TableQuery {
     #[serde(flatten)]
     search: Search,
-    /// The first row to show.
+    /// Index of the first row to show.
     from: usize,
 }
 
@@ -46,7 +46,7 @@ pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
     parts::page("Fleet", view, &content)
 }
 
-/// The way to let several machines in.
+/// Renders a link to the bulk approval page if several machines are pending.
 fn together(view: &View<'_>) -> Markup {
     let waiting = view.nodes.values().filter(|node| may_approve(node, view.role())).count();
     html! { @if waiting > 1 { p { a #together href="/approve" { "Look at the " (waiting) " machines that wait, and let them in together" } } } }
@@ -84,7 +84,7 @@ pub(super) fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
     }
 }
 
-/// What is wrong, the worst first, each with its reason and what to do.
+/// Renders the problems, most severe first, each with its reason and fix.
 fn needs(view: &View<'_>) -> Markup {
     let all = &view.verdict.problems;
     html! {
@@ -96,7 +96,7 @@ fn needs(view: &View<'_>) -> Markup {
     }
 }
 
-/// A problem. It leads to the first of its machines.
+/// Renders a problem as a card that links to the first affected machine.
 pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let node = problem.nodes.first();
     let waiting = node.and_then(|id| view.nodes.get(id)).filter(|node| may_approve(node, view.role()));
@@ -108,7 +108,7 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
                 @else { (problem.heading()) }
             }
             @match waiting {
-                // A page does what the command would do.
+                // Link to the approval page instead of showing the equivalent command.
                 Some(node) if problem.nodes.len() == 1 => {
                     p { (parts::prose(&waits_for(node))) }
                     p { a href={ "/machine/" (node.id) } { "See its key, and let it in or deny it" } }

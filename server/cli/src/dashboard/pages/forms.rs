@@ -1,5 +1,5 @@
-//! What happens when a form is sent. Each is answered with a redirect (303) to the page that it
-//! was on, which then shows the result.
+//! Form handlers. Each responds with a 303 redirect to the originating page, which then shows the
+//! result.
 
 use axum::Form;
 use axum::extract::{Extension, RawForm};
@@ -16,14 +16,14 @@ use crate::dashboard::gate::Viewer;
 use crate::dashboard::notices::Notice;
 use crate::exit::{Exit, Failure};
 
-/// The lifetime of a token that is made here, in seconds.
+/// Lifetime of tokens created from the dashboard, in seconds.
 const TOKEN_TTL: u64 = 24 * 3600;
 
-/// A form about machines, a cluster or a token.
+/// A submitted action on machines, a cluster or a token.
 #[derive(Deserialize)]
 pub(super) struct ActionForm {
     operation: String,
-    /// Ids, with spaces between them.
+    /// Space-separated IDs.
     node: String,
     #[serde(default)]
     reason: String,
@@ -55,7 +55,8 @@ pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form):
     } else {
         let ids: Vec<String> = approvals.iter().map(|request| request.node.clone()).collect();
         let done = it.actions.ask(Action::Approve(approvals)).await;
-        // The list of waiting machines does not change by itself, so that no tick moves.
+        // The list of pending machines does not refresh itself, so that checkboxes never move. Wait
+        // until it is current.
         if let Some(refused) = done.as_ref().ok().map(|outcome| outcome.refused.len()) {
             it.board.until_let_in(&ids, refused).await;
         }
@@ -64,16 +65,16 @@ pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form):
     answer(&it, &back, done)
 }
 
-/// The failure for a field in which nothing was chosen. There is no default.
+/// Returns the error for a required field in which nothing was selected.
 fn not_chosen(field: &str) -> Failure {
     Failure::new(Exit::Invalid, format!("No {field} was chosen. Choose one, and send the form again."))
 }
 
-/// The form that asks for a token or a join line.
+/// A submitted request for a token or a join command.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct AccessForm {
-    /// As `CLUSTER/POOL`.
+    /// The pool, as `CLUSTER/POOL`.
     pool: String,
     uses: u32,
     cluster: String,
@@ -111,22 +112,22 @@ pub(super) async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted
     answer(&it, "/access", it.actions.ask(Action::MakeJoinLine(request)).await)
 }
 
-/// Keeps the result of an action, and sends the browser to `back`.
+/// Stores the result of an action and redirects the browser to `back`.
 fn answer(it: &Viewer, back: &str, done: Result<ActionOutcome, Failure>) -> Response {
     let title = ActionOutcome::title(&done);
     let outcome = done.unwrap_or_else(|Failure { message, next, exit, .. }| {
-        // An operator who signed in by a link has no contexts to choose from.
+        // Omit the hint about contexts for a user who signed in with a link.
         let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
         ActionOutcome { refused: [message].into_iter().chain(next).collect(), ..ActionOutcome::default() }
     });
-    // A machine that was removed has no page any more.
+    // A removed machine no longer has a page.
     let was_removed = outcome.undo.as_ref().is_some_and(|undo| undo.done == Some(NodeAction::Remove));
     let back = if is_own_path(back) && !(was_removed && back.starts_with("/machine/")) { back } else { "/" };
     let id = it.actions.notices.keep(Notice { title, outcome });
     Redirect::to(&format!("{back}{}done={id}", if back.contains('?') { '&' } else { '?' })).into_response()
 }
 
-/// Whether a browser that is sent there stays on these pages.
+/// Checks whether `path` is a same-origin redirect target.
 fn is_own_path(path: &str) -> bool {
     let is_plain = path.bytes().all(|byte| byte.is_ascii_graphic() && !b"\\#".contains(&byte));
     is_plain && path.starts_with('/') && !path.starts_with("//")

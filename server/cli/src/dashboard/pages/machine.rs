@@ -1,4 +1,4 @@
-//! One machine: what it claims to be, what it has gone through, and what can be done with it.
+//! The machine page: identity, reported facts, history and available actions.
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{Event, Node, event::Type};
@@ -14,7 +14,7 @@ use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, age, called, for_ms, now_ms, since};
 use crate::exit::Failure;
 
-/// How many of the latest events are shown.
+/// Number of most recent events shown.
 const EVENTS: usize = 20;
 
 pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Failure>) -> Markup {
@@ -40,7 +40,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
     parts::page(&name, view, &content)
 }
 
-/// What this operator can do with it.
+/// Renders the actions that this user may perform on the machine.
 fn actions(view: &View<'_>, node: &Node) -> Markup {
     let ask = |operation: NodeAction| {
         let word = match operation {
@@ -53,7 +53,7 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
         };
         let form = |content: Markup| parts::action(&view.visit.here, operation.into(), &node.id, &content);
         html! {
-            // With an id, a question that is open never turns into another one.
+            // The ID keeps a live refresh from turning an open confirmation into a different one.
             div #{ "do-" (<&str>::from(operation)) } {
                 @if operation == NodeAction::Retry {
                     (form(html! { button { (word) } }))

@@ -1,4 +1,4 @@
-//! What all pages have in common.
+//! The page layout and the components shared by all pages.
 
 use maud::{DOCTYPE, Markup, html};
 use muster_proto::admin::v1::Node;
@@ -21,7 +21,7 @@ fn head(title: &str) -> Markup {
     }
 }
 
-/// A page without any data of the fleet.
+/// Renders a page that contains no fleet data.
 pub(super) fn bare(title: &str, content: &Markup) -> Markup {
     html! {
         (DOCTYPE)
@@ -32,7 +32,7 @@ pub(super) fn bare(title: &str, content: &Markup) -> Markup {
     }
 }
 
-/// A page below the fleet's header.
+/// Renders `content` in the standard layout, below the fleet header.
 pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
     let verdict = &view.verdict;
     html! {
@@ -81,7 +81,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
     }
 }
 
-/// What the last action has done, and how to take it back.
+/// Renders the result of the last action, with an undo button if one applies.
 fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
     let undo = outcome.undo.as_ref().and_then(|undo| Some((undo, undo.by(view.role())?)));
     let waiting = view.nodes.values().find(|node| {
@@ -111,12 +111,13 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
     }
 }
 
-/// A button that only opens a question. `answer` is the form that acts.
+/// Renders a button that opens a confirmation prompt. `answer` is the form that performs the
+/// action.
 pub(super) fn question(button: &str, words: &str, answer: &Markup) -> Markup {
     html! { details { summary { (button) } p { (prose(words)) } (answer) } }
 }
 
-/// A form that does `operation` with the things of these ids, and then leads to `back`.
+/// Renders a form that applies `operation` to the resources in `ids` and then redirects to `back`.
 pub(super) fn action(back: &str, operation: &str, ids: &str, content: &Markup) -> Markup {
     html! {
         form.row method="post" action="/action" {
@@ -128,7 +129,7 @@ pub(super) fn action(back: &str, operation: &str, ids: &str, content: &Markup) -
     }
 }
 
-/// A text of the servers. What stands between backticks is set as code.
+/// Renders a message from the servers, formatting text between backticks as code.
 pub(super) fn prose(text: &str) -> Markup {
     html! { @for (at, part) in plain(text).split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } } }
 }
@@ -142,14 +143,14 @@ pub(super) fn class(kind: Kind) -> &'static str {
     }
 }
 
-/// The phase of a machine, with a symbol for people who can't tell colours apart.
+/// Renders a machine's phase with a symbol, so that it does not rely on colour alone.
 pub(super) fn phase(node: &Node) -> Markup {
     let kind = Kind::of_node(node);
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 
-/// A select field. If the first option is empty, the browser does not send the form until another
-/// one is chosen.
+/// Renders a select field. If the first option is empty, the browser requires another one before it
+/// submits the form.
 pub(super) fn select(name: &str, answers: &[Choice]) -> Markup {
     html! {
         select name=(name) required { @for (shown, meant) in answers { option value=(meant) { (plain(shown)) } } }

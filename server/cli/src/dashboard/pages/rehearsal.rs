@@ -1,10 +1,10 @@
-//! What the pages show of a rehearsal.
+//! Page elements shown only during a simulation (`muster demo`).
 
 use maud::{Markup, html};
 
 use crate::dashboard::board::Records;
 
-/// The sentence at the top of each page. Nothing outside a rehearsal.
+/// Renders the simulation's status at the top of a page. Renders nothing outside a simulation.
 pub(super) fn sentence(records: &Records) -> Markup {
     html! {
         @if let Some(rehearsal) = &records.rehearsal {
@@ -16,7 +16,8 @@ pub(super) fn sentence(records: &Records) -> Markup {
     }
 }
 
-/// A red line through all rows of the time picture at `x`, with its words below `bottom`.
+/// Renders a red vertical line across the timeline chart at `x`, labelled with `words` below
+/// `bottom`.
 pub(super) fn mark(x: u64, bottom: u64, words: &str) -> Markup {
     html! {
         line x1=(x) x2=(x) y1="18" y2=(bottom + 8) stroke="#d24a3f" stroke-width="2" {}

@@ -1,4 +1,4 @@
-//! Sends a page with as few bytes as possible. Open pages ask often, also from telephones.
+//! Conditional responses and compression. Open pages refresh often, including from mobile browsers.
 
 use std::io::Write as _;
 
@@ -13,13 +13,14 @@ use sha2::{Digest as _, Sha256};
 
 use crate::dashboard::gate::Viewer;
 
-/// The largest page in bytes, enough for the tiles of the largest fleet.
+/// Maximum page size in bytes, enough for the tiles of the largest fleet.
 const PAGE_MAX: usize = 64 * 1024 * 1024;
 
-/// Answers 304 if an open page already shows what would be sent, and compresses other answers.
+/// Responds with 304 if an open page is already up to date, and compresses other responses.
 ///
-/// The size of a compressed page could tell a secret to somebody who can have it sent many times
-/// (BREACH). So nothing is compressed before signing in, and a token is on a page only once.
+/// The size of a compressed page can leak a secret to an attacker who can trigger many requests
+/// (BREACH). Nothing is therefore compressed before sign-in, and a token appears on a page only
+/// once.
 pub(super) async fn shrink(request: Request, next: Next) -> Response {
     let (headers, path) = (request.headers(), request.uri().path());
     let shown = headers.get(header::IF_NONE_MATCH).cloned();

@@ -1,8 +1,8 @@
-//! The picture of the fleet as HTML. Each tile is a link to its machine.
+//! Renders the fleet as an HTML grid of tiles, each of which links to a machine.
 //!
-//! An open page is not sent its tiles again. It says which picture it has, and gets the tiles that
-//! are new, references to those that it has, and one letter for the state of each. `page.js` puts
-//! that together.
+//! Refreshes are incremental. An open page sends the name of its tile set and receives the new
+//! tiles, references to those it already has, and one letter for each tile's state. `page.js`
+//! merges them.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
@@ -16,31 +16,32 @@ use crate::dashboard::machines::Search;
 use crate::dashboard::racks::{Group, Tile, counts, groups};
 use crate::verdict::MachineState;
 
-/// How many pictures are remembered. A page with an older one is sent all tiles.
+/// Number of tile sets remembered. A page with an older one receives all tiles.
 const REMEMBERED: usize = 32;
-/// With more machines than this, links have only the start of an id, which halves the page.
+/// With more machines than this, links use ID prefixes, which halves the page size.
 const FULL_IDS_MAX: usize = 200;
-/// The length of that start.
+/// Length of an ID prefix in a link.
 pub(super) const SHORT_ID: usize = 8;
-/// The sizes of a tile with its gap, in a telephone's pixels. `page.css` has a class for each.
+/// Available tile sizes including the gap, in CSS pixels on a phone. `page.css` has a class for
+/// each.
 const SIZES: [usize; 7] = [44, 28, 18, 12, 10, 8, 6];
-/// Width and height that the picture may take on a telephone of 390 by 844 pixels.
+/// Width and height available for the grid on a 390 x 844 pixel phone screen.
 const ROOM: (usize, usize) = (358, 600);
-/// What `page.css` adds to a group: the gap beside it, and the height of its title and gap.
+/// Space that `page.css` adds to a group: the horizontal gap, and the height of its title plus gap.
 const MARGIN: (usize, usize) = (6, 18);
 
-/// The pictures that were sent lately. Cheap to clone.
+/// The tile sets that were recently sent to pages. Cheap to clone.
 #[derive(Clone, Default)]
 pub(in crate::dashboard) struct Sent {
     hasher: RandomState,
     pictures: Arc<Mutex<VecDeque<SentPicture>>>,
 }
 
-/// A picture's name, and a hash of each of its tiles.
+/// The name of a tile set and the hash of each of its tiles.
 type SentPicture = (String, Vec<u64>);
 
 impl Sent {
-    /// Remembers a picture. Returns its name, and for each tile its position in the picture
+    /// Records a tile set. Returns its name and each tile's position in the earlier set named
     /// `shown`.
     fn compare(&self, tiles: Vec<u64>, shown: &str) -> (String, Vec<Option<usize>>) {
         let name = format!("{:x}", self.hasher.hash_one(&tiles));
@@ -55,7 +56,7 @@ impl Sent {
     }
 }
 
-/// The class of a tile in `page.css`.
+/// Returns the `page.css` class for a tile in this state.
 fn letter(state: MachineState) -> char {
     match state {
         MachineState::Ready => 'r',
@@ -66,12 +67,12 @@ fn letter(state: MachineState) -> char {
     }
 }
 
-/// The tiles in a row of a group; `None` for the whole width.
+/// Returns the number of tiles per row of a group, or `None` for the full width.
 fn columns(group: &Group) -> Option<usize> {
     [(64, 8), (160, 16)].into_iter().find(|(most, _)| group.tiles.len() <= *most).map(|(_, columns)| columns)
 }
 
-/// The height of the picture on a telephone, if groups fill the lines as words do.
+/// Returns the height of the grid on a phone, assuming that groups wrap like words in a paragraph.
 fn height(groups: &[Group], size: usize) -> usize {
     let (mut above, mut line, mut used) = (0, 0, 0);
     for group in groups {
@@ -85,20 +86,20 @@ fn height(groups: &[Group], size: usize) -> usize {
     above + line
 }
 
-/// The size of tiles: small enough for a third of a telephone's screen while that is easy, then
-/// for all of it.
+/// Chooses the tile size. Sizes above 12 pixels must fit in half of the height of `ROOM`, smaller
+/// ones in all of it.
 fn size(groups: &[Group]) -> usize {
     let fits = |size: &usize| height(groups, *size) <= if *size > 12 { ROOM.1 / 2 } else { ROOM.1 };
     SIZES.into_iter().find(fits).unwrap_or(6)
 }
 
-/// The start of an id, if there are many machines and no other id starts like it.
+/// Shortens an ID to its prefix if the fleet is large and the prefix is unique.
 fn short<'a>(records: &Records, id: &'a str) -> &'a str {
     let start = id.get(..SHORT_ID).filter(|_| records.nodes.len() > FULL_IDS_MAX);
     start.filter(|start| records.machine(start).is_some()).unwrap_or(id)
 }
 
-/// All machines, or the rack or pool that the search is about.
+/// Renders the tiles of all machines, or of the rack or pool selected by `search`.
 pub(super) fn picture(view: &View<'_>, search: &Search) -> Markup {
     let mut groups = groups(view, &view.verdict);
     let is_asked = |Group { search: own, .. }: &Group| match search {
@@ -131,7 +132,8 @@ fn rack(records: &Records, group: &Group, positions: &mut impl Iterator<Item = O
     html! {
         div #{ "rack-" (link) } .rack .{ "of-" (columns(group).unwrap_or(0)) } .dark[states.contains('a')] {
             a href={ "/?" (link) } title=(words) aria-label=(words) { (group.title) }
-            // For keyboards and screen readers, the title leads to a table of the same machines.
+            // For keyboard and screen reader users, the title links to a table of the same
+            // machines.
             div.tiles aria-hidden="true" data-states=(states) {
                 @for run in runs { @match run.first() {
                     Some((_, Some(from))) => { i data-from=(from) data-count=(run.len()) {} }

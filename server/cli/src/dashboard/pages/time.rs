@@ -1,4 +1,4 @@
-//! The timeline chart as SVG.
+//! Renders the timeline chart as SVG.
 
 use maud::{Markup, PreEscaped, html};
 use muster_proto::admin::v1::Node;
@@ -12,24 +12,24 @@ use crate::dashboard::machines::{for_ms, shortened};
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::show;
 
-/// The most rows of a chart. With more machines, a sample is shown.
+/// Maximum number of chart rows. With more machines, a sample is shown.
 const ROWS_MAX: usize = 40;
-/// Sizes in the picture's own units, which are pixels when it is saved.
+/// Dimensions in SVG user units, which are pixels in a saved image.
 const WIDTH: u64 = 1000;
 const LABEL: u64 = 190;
-/// The letters of a name that fit there.
+/// Number of characters that fit in a row label.
 const LETTERS: usize = 27;
 const ROW: u64 = 20;
 const BAR: u64 = 13;
 const TICKS: u64 = 11;
-/// Legend entries in one line.
+/// Number of legend entries per line.
 const LEGEND: usize = 5;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct TimelineQuery {
     cluster: String,
-    /// `clock` or `start`; empty: whichever shows more.
+    /// Row alignment: `clock`, `start`, or empty to choose automatically.
     from: String,
 }
 
@@ -58,7 +58,7 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
     parts::page("Time", view, &content)
 }
 
-/// On a narrow screen the chart scrolls sideways, so that its text stays readable.
+/// Wraps the chart so that it scrolls horizontally on a narrow screen and its text stays readable.
 pub(super) fn frame(picture: &Markup) -> Markup {
     html! {
         p.note.sideways { "The picture goes on to the right: swipe it. →" }
@@ -66,7 +66,7 @@ pub(super) fn frame(picture: &Markup) -> Markup {
     }
 }
 
-/// The chart alone, as a self-contained SVG.
+/// Renders the chart as a standalone SVG.
 pub(super) fn picture(records: &Records, asked: &TimelineQuery) -> Markup {
     let begin = match asked.from.as_str() {
         "clock" => Begin::Clock,
@@ -76,7 +76,7 @@ pub(super) fn picture(records: &Records, asked: &TimelineQuery) -> Markup {
     draw(Picture::of(records, &asked.cluster, begin, ROWS_MAX).as_ref())
 }
 
-/// The timeline of one machine.
+/// Renders the timeline of one machine.
 pub(super) fn of_one(node: &Node) -> Markup {
     draw(Picture::of_one(node).as_ref())
 }
@@ -119,13 +119,14 @@ fn draw(picture: Option<&Picture>) -> Markup {
     }
 }
 
-/// maud treats `title` as the page's title. Here it is the tooltip of a bar.
+/// Renders an SVG `<title>`, the tooltip of a bar. The tag is written by hand because maud treats
+/// `title` as the page title.
 fn title(text: &str) -> Markup {
     html! { (PreEscaped("<title>")) (plain(text)) (PreEscaped("</title>")) }
 }
 
-/// Waiting is yellow or grey, work is blue, green or violet, and what went wrong is red. All of
-/// them can be told apart on white and on black.
+/// Returns the colour of a phase: yellow or grey for waiting, blue, green or violet for work, and
+/// red for failure. All are distinguishable on white and on black.
 fn colour(phase: Phase) -> &'static str {
     match phase {
         Phase::Discovered => "#c9ced4",

@@ -26,7 +26,7 @@ pub(super) fn lines(records: &Records, room: usize) -> Lines {
     lines
 }
 
-/// Cells padded to these widths. A width of 0 leaves the cell as it is.
+/// Joins `cells` into a line, padding each to its width. A width of 0 leaves the cell unpadded.
 fn row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
     let cells = cells.into_iter().zip(widths);
     cells.map(|(text, width)| if width == 0 { plain(text) } else { column(text, width - 2) + "  " }).collect()

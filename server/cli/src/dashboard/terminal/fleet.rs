@@ -1,4 +1,5 @@
-//! The first page: how far each cluster is, and all machines, those first that need a person.
+//! The overview page: cluster progress and the machine list, with machines that need attention
+//! first.
 
 use muster_cluster::Role;
 use ratatui::buffer::Buffer;
@@ -13,14 +14,15 @@ use crate::dashboard::machines::{Kind, all_of, outlook, waits_for};
 use crate::show;
 use crate::verdict::Verdict;
 
-/// From this width on a cluster is one line.
+/// Minimum terminal width at which a cluster fits on one line.
 const WIDE: usize = 140;
-/// How many lines show the full message of the selected machine.
+/// Number of lines for the selected machine's full status message.
 const WORDS: usize = 2;
-/// How many lines show a cluster's upgrade, and what it waits for.
+/// Maximum number of lines for a cluster's upgrade and maintenance status.
 const MAINTENANCE_LINES: usize = 3;
 
-/// The outlook of each cluster. Computed only at a refresh, because it scans all machines.
+/// Returns the progress summary of each cluster. Called only on refresh, because it scans all
+/// machines.
 pub(super) fn outlooks(records: &Records, verdict: &Verdict) -> Vec<String> {
     records.clusters.values().map(|cluster| outlook(records, verdict, cluster)).collect()
 }

@@ -1,4 +1,4 @@
-//! All keys, as `?` shows them.
+//! The key binding help, shown by `?`.
 
 use ratatui::Frame;
 use ratatui::layout::Constraint;
@@ -25,7 +25,7 @@ const KEYS: &[(&str, &str)] = &[
     ("q  Ctrl-C", "end; to change the fleet, use muster dashboard --web"),
 ];
 
-/// Draws the keys in a box over the screen, as far as there is room.
+/// Draws the key bindings in a box over the screen, clipped to the available space.
 pub(super) fn draw(frame: &mut Frame<'_>) {
     let line = |(key, what): &(&str, &'static str)| {
         Line::from(vec![Span::styled(format!("{key:<12}"), STRONG), Span::raw(*what)])

@@ -1,4 +1,5 @@
-//! The scrollable list of machines. Those that need a person come first; equal ones share a line.
+//! The scrollable machine list. Machines that need attention come first, and machines in the same
+//! state share a line.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +14,21 @@ use crate::dashboard::board::Records;
 use crate::dashboard::machines::{Kind, Search, age, called, since, table, waits_for};
 use crate::show;
 
-/// From this width on a line also has pool and address.
+/// Minimum terminal width at which the pool and address columns are shown.
 const WIDE: usize = 110;
 
-/// The machines that were found, as of the last [`List::refresh`].
+/// The machines that match the search, as of the last [`List::refresh`].
 #[derive(Default)]
 pub(super) struct List {
     pub(super) search: Search,
     lines: Vec<Entry>,
-    /// How many machines were found.
+    /// Number of matching machines.
     found: usize,
-    /// How many machines are in each phase, without those that are away.
+    /// Number of machines in each phase, excluding disconnected ones.
     phases: BTreeMap<Phase, usize>,
     at: usize,
     top: usize,
-    /// How many lines are visible.
+    /// Number of visible lines.
     page: usize,
 }
 
@@ -35,10 +36,10 @@ pub(super) struct List {
 enum Entry {
     Title(&'static str),
     Machines {
-        /// The first of them.
+        /// ID of the first machine in the row.
         id: String,
         count: usize,
-        /// Since when the first of them waits.
+        /// The earliest time at which a machine in the row entered its state, in Unix seconds.
         since: i64,
     },
 }
@@ -76,7 +77,7 @@ impl List {
         let last = self.lines.len().saturating_sub(1);
         self.at = self.at.saturating_add_signed(lines).min(last);
         if matches!(self.lines.get(self.at), Some(Entry::Title(_))) {
-            // A title has a machine below it, and above it unless it is the first.
+            // Every title has a machine below it, and one above it unless it is the first line.
             self.at = if lines < 0 && self.at > 0 { self.at - 1 } else { self.at + 1 };
         }
     }
@@ -85,7 +86,7 @@ impl List {
         self.step(pages.saturating_mul(isize::try_from(self.page.saturating_sub(1).max(1)).unwrap_or(1)));
     }
 
-    /// The selected machine, if it still exists and the line is not a group.
+    /// Returns the selected machine, if it still exists and the line is not a group.
     pub(super) fn machine<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.lines.get(self.at)? {
             Entry::Machines { id, count: 1, .. } => records.nodes.get(id),
@@ -93,7 +94,7 @@ impl List {
         }
     }
 
-    /// Shows the machines of the chosen group one by one.
+    /// Expands the selected group to list its machines individually.
     pub(super) fn open_group(&mut self, records: &Records) {
         let Some(Entry::Machines { id, count: 2.., .. }) = self.lines.get(self.at) else { return };
         if let Some(node) = records.nodes.get(id) {
@@ -102,7 +103,7 @@ impl List {
         }
     }
 
-    /// Filters by the next phase that has machines; after the last one, shows all.
+    /// Filters by the next phase that has machines, or clears the filter after the last phase.
     pub(super) fn next_phase(&mut self, records: &Records) {
         let phases: Vec<String> = self.phases.keys().map(|phase| phase.as_str_name().to_owned()).collect();
         self.search.phase = after(&phases, &self.search.phase);
@@ -117,7 +118,8 @@ impl List {
         self.refresh(records);
     }
 
-    /// What is shown, of how many, and how many are in each phase.
+    /// Returns the summary line: the match count, the active filters and the number of machines in
+    /// each phase.
     pub(super) fn summary(&self, records: &Records) -> String {
         let Search { phase, cluster, pool, .. } = &self.search;
         let mut words = match (self.found, records.nodes.len()) {
@@ -177,7 +179,7 @@ fn after(all: &[String], current: &str) -> String {
     all.get(next).cloned().unwrap_or_default()
 }
 
-/// Writes name, phase and the rest; only the phase is coloured.
+/// Writes the name, phase and remaining cells of a line. Only the phase is coloured.
 fn put(buffer: &mut Buffer, area: Rect, y: u16, cells: &[String; 3], phase: Style) {
     let mut x = area.x;
     for (cell, style) in cells.iter().zip([Style::new(), phase, Style::new()]) {
@@ -185,7 +187,7 @@ fn put(buffer: &mut Buffer, area: Rect, y: u16, cells: &[String; 3], phase: Styl
     }
 }
 
-/// How wide the parts of a line are.
+/// The column widths of the list.
 struct Columns {
     name: usize,
     place: usize,
@@ -202,7 +204,8 @@ impl Columns {
         Self { name, place, address, rest: width.saturating_sub(name + Self::PHASE + Self::AGE + place + address) }
     }
 
-    /// The column of host names takes its width from the last one, if enough of that is left.
+    /// Returns the width of the host name column, which is taken from the last column if that is
+    /// wide enough.
     fn host(&self) -> usize {
         if self.rest >= 36 && self.place > 0 { 16 } else { 0 }
     }
@@ -225,7 +228,7 @@ impl Columns {
         let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| count == 1);
         let place = if node.pool.is_empty() { String::new() } else { format!("{}/{}", node.cluster, node.pool) };
         let host = if count == 1 { show::other_host_name(node) } else { String::new() };
-        // Without that column, the host name stands before a name that nobody knows the machine by.
+        // Without a host name column, show the host name before a generated node name.
         let is_made = node.name == muster_cluster::NodeName::made(&node.pool, &node.id).as_str();
         let name =
             if is_made && self.host() == 0 && !host.is_empty() { format!("{} ({name})", cut(&host, 12)) } else { name };
@@ -245,7 +248,7 @@ impl Columns {
     }
 }
 
-/// The names of the columns.
+/// Draws the column headers.
 pub(super) fn draw_head(area: Rect, buffer: &mut Buffer) {
     let head = Columns::of(usize::from(area.width)).head();
     buffer.set_stringn(area.x, area.y, head, usize::from(area.width), QUIET);
@@ -256,7 +259,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_with_a_made_name_shows_its_host_name_in_a_narrow_and_in_a_wide_window() {
+    fn generated_name_is_shown_with_host_name() {
         let facts = Some(muster_cluster::Facts { hostname: "a1".into(), ..Default::default() }.into());
         let node = Node { id: "7f3c".into(), name: "w-n7f3c".into(), pool: "w".into(), facts, ..Node::default() };
         let line = |width| Columns::of(width).cells(&node, 1, 0).concat();

@@ -1,4 +1,4 @@
-//! One machine: who it is, what it waits for, what it has gone through, and its last lines.
+//! The machine page: identity, status, history and recent log lines.
 
 use muster_proto::admin::v1::{Node, event::Type, step_status::State as StepState};
 use ratatui::text::{Line, Span};
@@ -10,10 +10,10 @@ use crate::dashboard::board::Records;
 use crate::dashboard::machines::{CLAIMS, Kind, age, called, claims, for_ms, identity, since, waits_for};
 use crate::show;
 
-/// How many of the latest events are shown.
+/// Number of most recent events shown.
 const EVENTS: usize = 8;
 
-/// The lines of its log, or why there are none. `None` while they are being fetched.
+/// A machine's log lines, or the error from fetching them. `None` while they are being fetched.
 pub(super) type Log = Option<Result<Vec<String>, String>>;
 
 type Lines = Vec<Line<'static>>;
@@ -22,7 +22,7 @@ fn title(text: &str) -> Line<'static> {
     Line::styled(text.to_owned(), STRONG)
 }
 
-/// Its name and phase, why it is in that phase, and the command that helps.
+/// Renders the machine's name, phase, status reason and suggested command.
 pub(super) fn head(node: &Node, paint: Paint, room: usize) -> Lines {
     let name = Span::styled(called(node), STRONG);
     let kind = Kind::of_node(node);
@@ -40,7 +40,7 @@ pub(super) fn head(node: &Node, paint: Paint, room: usize) -> Lines {
     lines
 }
 
-/// Its steps and its timeline.
+/// Renders the machine's steps and timeline.
 pub(super) fn state(node: &Node, paint: Paint, room: usize) -> Lines {
     let mut lines = vec![title("Steps")];
     if node.steps.is_empty() {
@@ -66,7 +66,7 @@ pub(super) fn state(node: &Node, paint: Paint, room: usize) -> Lines {
     lines
 }
 
-/// Its key, place and hardware.
+/// Renders the machine's identity and reported facts.
 pub(super) fn who(node: &Node, room: usize) -> Lines {
     let mut lines = vec![title("Identity")];
     lines.extend(identity(node).into_iter().flat_map(|(name, value)| field(name, &value, room)));
@@ -95,7 +95,7 @@ pub(super) fn events(records: &Records, node: &Node, paint: Paint, room: usize) 
     lines
 }
 
-/// The last lines of its log, `tail` of them at the most.
+/// Renders the last `tail` lines of the machine's log.
 pub(super) fn log(log: &Log, tail: usize, room: usize) -> Lines {
     let mut lines = vec![title("Log")];
     match log {

@@ -1,4 +1,4 @@
-//! The sentence on top, and the page of all that is wrong.
+//! The health summary at the top of the screen, and the page that lists all problems.
 
 use ratatui::text::Line;
 
@@ -6,12 +6,14 @@ use super::text::{Paint, STRONG, wrap};
 use crate::dashboard::machines::Kind;
 use crate::verdict::{Problem, Verdict};
 
-/// The most lines of the sentence.
+/// Maximum number of lines for the health summary.
 const SENTENCE: usize = 2;
-/// The most lines of a reason, and of what to do, below the sentence. The page has them whole.
+/// Maximum number of lines each for the reason and the fix below the summary. The problems page
+/// shows them in full.
 const BRIEF: usize = 2;
 
-/// The sentence; if there is `room_below`, with the reason of the first problem and what to do.
+/// Renders the health summary, followed by the first problem's reason and fix if `room_below` is
+/// set.
 pub(super) fn top(verdict: &Verdict, paint: Paint, room: usize, room_below: bool) -> Vec<Line<'static>> {
     let style = paint.kind(Kind::of_severity(verdict.severity())).patch(STRONG);
     let sentence = wrap(&verdict.sentence, room).into_iter().take(SENTENCE).map(|line| Line::styled(line, style));
@@ -19,7 +21,7 @@ pub(super) fn top(verdict: &Verdict, paint: Paint, room: usize, room_below: bool
     sentence.chain(first.into_iter().flat_map(|problem| details(problem, room, BRIEF))).collect()
 }
 
-/// Each problem with its reason and what to do.
+/// Renders each problem with its reason and fix.
 pub(super) fn lines(verdict: &Verdict, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let mut lines = Vec::new();
     for problem in &verdict.problems {

@@ -1,4 +1,5 @@
-//! What the terminal shows and what the keys do. It can be tested without a fleet or a terminal.
+//! The terminal dashboard's UI state and key handling. It can be tested without a fleet or a
+//! terminal.
 
 mod draw;
 
@@ -16,10 +17,10 @@ use crate::dashboard::timeline::{Begin, Picture};
 use crate::exit::Failure;
 use crate::verdict::Verdict;
 
-/// The most rows of the timeline chart. With more machines, a sample is shown.
+/// Maximum number of rows in the timeline chart. With more machines, a sample is shown.
 const ROWS_MAX: usize = 40;
 
-/// A page of the terminal.
+/// A page of the terminal dashboard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PageKind {
     Fleet,
@@ -34,21 +35,21 @@ enum PageKind {
 const PLACES: [(PageKind, &str); 4] =
     [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access"), (PageKind::Tiles, "Tiles")];
 
-/// What a key asks for that the screen can't do itself.
+/// A request, triggered by a key, that the event loop must handle.
 pub(super) enum Wish {
     End,
-    /// Give the terminal back to the shell until the process is resumed.
+    /// Suspend the process and return the terminal to the shell.
     Pause,
 }
 
-/// Everything that the terminal shows, and the user's position in it.
+/// The UI state of the terminal dashboard: its content, current page and selection.
 pub(super) struct Screen {
     paint: Paint,
     place: PageKind,
     pub(super) list: List,
     outlooks: Vec<String>,
     verdict: Verdict,
-    /// Id of the machine that is looked at.
+    /// ID of the displayed machine.
     machine: String,
     log: machine::Log,
     scroll: Scroll,
@@ -93,7 +94,7 @@ impl Screen {
         }
     }
 
-    /// The machine whose log is on the screen.
+    /// Returns the ID of the machine whose log is displayed, if any.
     pub(super) fn wants_log(&self) -> Option<&str> {
         matches!(self.place, PageKind::Machine | PageKind::Log).then_some(&self.machine)
     }
@@ -139,14 +140,15 @@ impl Screen {
         self.command(key.code, records)
     }
 
-    /// Pasted text goes only into a text field. Its letters are never taken as commands.
+    /// Appends pasted text to the search field if it is active. Pasted text is never interpreted as
+    /// commands.
     fn paste(&mut self, text: &str) {
         if self.is_typing && !self.helps {
             self.list.search.text.extend(text.chars().filter(|letter| !letter.is_control()));
         }
     }
 
-    /// Types into the search field. Returns false if the field does not use that key.
+    /// Applies a key to the search field. Returns `false` if the field does not handle that key.
     fn type_letter(&mut self, key: KeyCode) -> bool {
         match key {
             KeyCode::Char(letter) => self.list.search.text.push(letter),

@@ -1,4 +1,4 @@
-//! What is on the screen and what keys do, without a terminal and a fleet behind it.
+//! Tests of screen content and key handling, without a real terminal or fleet.
 
 mod many;
 
@@ -19,7 +19,7 @@ use crate::dashboard::tests::{ThreadTime, add, mk_node};
 use crate::exit::{Exit, Failure};
 use crate::verdict::tests::{mk_condition, mk_conditions};
 
-/// The processor time that a screen may take here, where nothing is optimised.
+/// CPU time budget for drawing a screen in an unoptimized build.
 const SCREEN_WITHIN: Duration = Duration::from_secs(1);
 const KEY: &str = "sha256:3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c77";
 
@@ -49,7 +49,7 @@ impl Seat {
 
     fn on(&mut self, event: &Event) -> Option<Wish> {
         let wish = self.screen.on(event, &self.board.look());
-        // Each key is followed by a redraw, which sets the size of a page.
+        // Redraw after each key, which sets the page size.
         self.text();
         wish
     }
@@ -76,7 +76,7 @@ impl Seat {
 }
 
 #[test]
-fn ten_thousand_machines_are_drawn_and_searched_within_a_second() {
+fn ten_thousand_machines_render_and_search_within_one_second() {
     let nodes = (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" }));
     let mut seat = mk_seat(nodes, (80, 24));
     let began = ThreadTime::now();
@@ -97,7 +97,7 @@ fn ten_thousand_machines_are_drawn_and_searched_within_a_second() {
 }
 
 #[test]
-fn equal_machines_are_opened_one_by_one_and_closed_again() {
+fn grouped_machines_expand_and_collapse() {
     let mut seat = mk_seat((0..50).map(|number| mk_node(number, "Ready")), (80, 24));
     assert!(seat.text().contains("50 machines") && !seat.text().contains("w-000001"), "{}", seat.text());
     seat.press(KeyCode::Enter);
@@ -109,7 +109,7 @@ fn equal_machines_are_opened_one_by_one_and_closed_again() {
 }
 
 #[test]
-fn what_machines_and_servers_say_cannot_steer_the_terminal() {
+fn untrusted_text_cannot_inject_terminal_escapes() {
     const WORDS: &str = "\u{1b}[2J\u{9b}31m<b>\r\n\t\u{7}\u{202e}\u{200f}";
     let mut node = mk_waiting(1);
     (node.name, node.message, node.next) = (String::new(), WORDS.into(), WORDS.into());
@@ -144,7 +144,7 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
 }
 
 #[test]
-fn every_page_can_be_drawn_in_a_window_of_any_size() {
+fn every_page_renders_at_any_window_size() {
     let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_twin: true, ..mk_waiting(3) }];
     for size in [(1, 1), (3, 2), (20, 5), (40, 12), (80, 24), (160, 50), (400, 3)] {
         let mut seat = mk_seat(nodes(), size);
@@ -173,7 +173,7 @@ fn unhealthy_conditions_are_shown_for_clusters_and_machines() {
 }
 
 #[test]
-fn lines_come_back_when_a_window_grows() {
+fn scrolled_off_lines_reappear_when_window_grows() {
     let mut seat = mk_seat((1..9).map(|number| mk_node(number, "Failed")), (80, 12));
     seat.press(KeyCode::End);
     assert!(!seat.text().contains("  w-000001  "), "{}", seat.text());
@@ -182,7 +182,7 @@ fn lines_come_back_when_a_window_grows() {
 }
 
 #[test]
-fn the_chosen_machine_stays_chosen_while_others_come_and_go() {
+fn selection_is_kept_when_list_changes() {
     let mut seat = mk_seat([mk_node(5, "Failed")], (80, 24));
     add(&seat.board, [mk_waiting(1)]);
     seat.refresh();
@@ -191,7 +191,7 @@ fn the_chosen_machine_stays_chosen_while_others_come_and_go() {
 }
 
 #[test]
-fn a_pasted_text_is_looked_for_and_is_no_row_of_commands() {
+fn pasted_text_is_searched_not_run_as_commands() {
     let mut seat = mk_seat([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
     assert!(seat.on(&Event::Paste("q\n".into())).is_none());
     assert!(!seat.text().contains("Steps"), "{}", seat.text());
@@ -201,7 +201,7 @@ fn a_pasted_text_is_looked_for_and_is_no_row_of_commands() {
 }
 
 #[test]
-fn control_c_ends_it_wherever_somebody_is() {
+fn ctrl_c_quits_from_every_page() {
     let end = Event::Key(KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL));
     for keys in ["", "/", "2", "?"] {
         let mut seat = mk_seat([mk_waiting(1)], (80, 24));
@@ -211,7 +211,7 @@ fn control_c_ends_it_wherever_somebody_is() {
 }
 
 #[test]
-fn without_colours_each_phase_still_has_a_mark_of_its_own() {
+fn phases_have_distinct_symbols_without_colour() {
     let mut seat = mk_seat([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
     seat.screen = Screen::new(false);
     seat.refresh();
@@ -228,7 +228,7 @@ fn without_colours_each_phase_still_has_a_mark_of_its_own() {
 }
 
 #[test]
-fn what_is_no_terminal_is_told_what_to_use() {
+fn non_terminal_error_suggests_alternatives() {
     let failure = refuse_early(true).unwrap_err();
     let next = failure.next.unwrap();
     assert!(next.contains("muster dashboard --web") && next.contains("muster status"), "{next}");

@@ -1,4 +1,4 @@
-//! Text on a terminal: cut, wrapped, coloured or not, and scrolled.
+//! Terminal text helpers: truncation, wrapping, colours and scrolling.
 
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -8,7 +8,7 @@ use ratatui::text::{Line, Span};
 use crate::console::plain;
 use crate::dashboard::machines::{Kind, shortened};
 
-/// How things look: in the terminal's own colours, or without any.
+/// The colour mode: the terminal's own palette, or no colours.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Paint {
     pub(super) colour: bool,
@@ -37,9 +37,10 @@ pub(super) fn width(text: &str) -> usize {
     Span::raw(text).width()
 }
 
-/// The text, made safe for a terminal and cut to `room` columns. An ellipsis marks the cut.
+/// Escapes `text` for the terminal and truncates it to `room` columns, marking the cut with an
+/// ellipsis.
 pub(super) fn cut(text: &str, room: usize) -> String {
-    // Limits the work for a long text. The factor allows for characters of zero width.
+    // Bound the work for long text. The factor allows for zero-width characters.
     let mut text: String = plain(text).chars().take(room * 4 + 1).collect();
     if width(&text) <= room {
         return text;
@@ -50,19 +51,19 @@ pub(super) fn cut(text: &str, room: usize) -> String {
     if room > 0 { text + "…" } else { text }
 }
 
-/// Like [`cut`], but a name loses its middle.
+/// Like [`cut`], but removes the middle of `name` instead of its end.
 pub(super) fn cut_middle(name: &str, room: usize) -> String {
     cut(&shortened(&plain(name), room), room)
 }
 
-/// Like [`cut`], but padded to `room` columns.
+/// Like [`cut`], but also pads the result to `room` columns.
 pub(super) fn column(text: &str, room: usize) -> String {
     let mut text = cut(text, room);
     text.extend(std::iter::repeat_n(' ', room.saturating_sub(width(&text))));
     text
 }
 
-/// Lines of at most `room` columns, safe for a terminal, broken between words where possible.
+/// Escapes `text` and wraps it to `room` columns, breaking between words where possible.
 pub(super) fn wrap(text: &str, room: usize) -> Vec<String> {
     let (room, mut lines, mut line) = (room.max(2), Vec::new(), String::new());
     for word in plain(text).split_whitespace() {
@@ -83,7 +84,8 @@ pub(super) fn wrap(text: &str, room: usize) -> Vec<String> {
     lines
 }
 
-/// Lines of at most `room` columns, safe for a terminal, with all spaces kept. For program output.
+/// Escapes `text` and hard-wraps it at `room` columns, preserving all spaces. Used for program
+/// output.
 pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
     let (room, mut lines, mut line, mut used) = (room.max(2), Vec::new(), String::new(), 0);
     for letter in plain(text).chars() {
@@ -99,10 +101,10 @@ pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
     lines
 }
 
-/// `name  value`, the value on as many lines as it needs.
+/// Renders a `name  value` pair, wrapping the value as needed.
 pub(super) fn field(name: &str, value: &str, room: usize) -> Vec<Line<'static>> {
     let names = (width(name) + 1).max(14);
-    // People compare a key as a whole, so it gets a line of its own if it fits there.
+    // Users compare a key fingerprint as a whole, so put it on its own line if it fits there.
     let own_line = width(value) + names > room && width(value) + 2 <= room && !value.contains(' ');
     let mut lines = Vec::new();
     if own_line {
@@ -117,11 +119,11 @@ pub(super) fn field(name: &str, value: &str, room: usize) -> Vec<Line<'static>> 
     lines
 }
 
-/// How far somebody has scrolled down.
+/// The scroll position of a view.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Scroll {
     top: usize,
-    /// Visible lines, as of the last draw.
+    /// Number of visible lines, as of the last draw.
     page: usize,
     /// Whether the view follows lines that are added at the end.
     at_end: bool,
@@ -130,7 +132,7 @@ pub(super) struct Scroll {
 impl Scroll {
     pub(super) const END: Self = Self { top: 0, page: 0, at_end: true };
 
-    /// Moves by this many lines. [`Scroll::draw`] limits the position to the end.
+    /// Scrolls by `lines`. [`Scroll::draw`] clamps the position to the end.
     pub(super) fn by(&mut self, lines: isize) {
         self.top = self.top.saturating_add_signed(lines);
         self.at_end = false;
@@ -140,7 +142,7 @@ impl Scroll {
         self.by(pages.saturating_mul(isize::try_from(self.page.saturating_sub(1).max(1)).unwrap_or(1)));
     }
 
-    /// Draws the visible lines, and marks where there are more.
+    /// Draws the visible lines, with arrows where more lines are hidden.
     pub(super) fn draw(&mut self, lines: &[Line<'_>], area: Rect, buffer: &mut Buffer) {
         let height = usize::from(area.height);
         let last = lines.len().saturating_sub(height);
@@ -160,10 +162,10 @@ impl Scroll {
     }
 }
 
-/// A progress bar for `ready` of `wanted`, followed by the numbers.
+/// Renders a progress bar for `ready` out of `wanted`, followed by both numbers.
 pub(super) fn bar(ready: u32, wanted: u32, room: usize) -> String {
     let wanted = wanted.max(ready);
-    // At most `room`, which is small.
+    // The result is at most `room`, so the cast cannot truncate.
     let full = (u64::from(ready) * room as u64 / u64::from(wanted.max(1))) as usize;
     format!("{}{} {ready} of {wanted}", "█".repeat(full), "░".repeat(room - full))
 }

@@ -1,5 +1,5 @@
-//! The picture of the fleet in a terminal. If there are more machines than cells, one cell stands
-//! for several neighbours, and shows the worst of them.
+//! The tile view in the terminal. If there are more machines than cells, one cell represents
+//! several adjacent machines and shows the worst state among them.
 
 use ratatui::crossterm::event::KeyCode;
 use ratatui::style::{Color, Style};
@@ -10,31 +10,32 @@ use crate::dashboard::board::Records;
 use crate::dashboard::racks::{Group, STATES, Tile, counts, groups};
 use crate::verdict::{MachineState, Verdict};
 
-/// The widest title of a group.
+/// Maximum width of a group title.
 const TITLE_MAX: usize = 14;
-/// Titles are left out if a cell would have to stand for more machines than this.
+/// Group titles are omitted if a cell would have to represent more machines than this.
 const TITLED_MAX: usize = 8;
 
-/// The picture as of the last [`Tiles::refresh`], and the chosen cell.
+/// The tile groups as of the last [`Tiles::refresh`], and the selected cell.
 #[derive(Default)]
 pub(super) struct Tiles {
     groups: Vec<Group>,
-    /// The cells of the last drawing.
+    /// The cells as last drawn.
     cells: Vec<Cell>,
-    /// The id of a machine in the chosen cell.
+    /// ID of a machine in the selected cell.
     chosen: String,
 }
 
 struct Cell {
     x: usize,
     y: usize,
-    /// The title that stands before it.
+    /// The group title drawn before this cell.
     title: Option<String>,
-    /// Its machines, as positions among all tiles.
+    /// The cell's machines, as a range of indices into all tiles.
     tiles: std::ops::Range<usize>,
 }
 
-/// Each state has a shape of its own, for terminals and people without colours.
+/// Returns the symbol for a state. Each state has a distinct shape, so that the view works without
+/// colour.
 fn look(state: MachineState, paint: Paint) -> Span<'static> {
     let (mark, colour) = match state {
         MachineState::Ready => ("■", Color::Green),
@@ -46,9 +47,10 @@ fn look(state: MachineState, paint: Paint) -> Span<'static> {
     Span::styled(mark, paint.colour(colour))
 }
 
-/// Cells for `each` machines, in lines of `room` columns, after the title of their group.
+/// Lays out cells of `each` machines in lines of `room` columns, with each group preceded by its
+/// title.
 fn titled(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
-    // The titles of racks have one width, so that racks stand in columns.
+    // Give all rack titles the same width, so that racks line up in columns.
     let racks = groups.iter().filter(|group| group.search.rack.is_some());
     let of_racks = racks.map(|group| width(&group.title)).max().unwrap_or(0);
     let (mut cells, mut x, mut y, mut first) = (Vec::new(), 0, 0, 0);
@@ -72,7 +74,8 @@ fn titled(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
     cells
 }
 
-/// The cells that fit into the room, and how many machines each stands for.
+/// Lays out the cells to fit `room` columns and `height` lines. Also returns the number of machines
+/// per cell.
 fn lay_out(groups: &[Group], room: usize, height: usize) -> (Vec<Cell>, usize) {
     let (all, room) = (groups.iter().map(|group| group.tiles.len()).sum::<usize>(), room.max(1));
     let least = all.div_ceil(room * height.max(1)).max(1);
@@ -103,13 +106,13 @@ impl Tiles {
         self.cells.iter().position(|cell| cell.tiles.contains(&position)).unwrap_or(0)
     }
 
-    /// The id of the worst machine in the chosen cell.
+    /// Returns the ID of the machine with the worst state in the selected cell.
     pub(super) fn machine(&self) -> Option<&str> {
         let all = self.all();
         worst(&all, self.cells.get(self.chosen_cell(&all))?).map(|(_, tile)| tile.id.as_str())
     }
 
-    /// Moves the choice. Returns false if that key does not.
+    /// Moves the selection according to `key`. Returns `false` if the key is not handled.
     pub(super) fn press(&mut self, key: KeyCode) -> bool {
         let all = self.all();
         let at = self.chosen_cell(&all);
@@ -131,8 +134,8 @@ impl Tiles {
         true
     }
 
-    /// The legend and the picture in at most `height` lines. With `chooses`, the chosen cell is
-    /// marked, and the last line names its worst machine.
+    /// Renders the legend and the tiles in at most `height` lines. With `chooses`, highlights the
+    /// selected cell and names its worst machine on the last line.
     pub(super) fn lines(&mut self, paint: Paint, (room, height): (usize, usize), chooses: bool) -> Vec<Line<'static>> {
         let each;
         (self.cells, each) = lay_out(&self.groups, room, height.saturating_sub(if chooses { 2 } else { 1 }));

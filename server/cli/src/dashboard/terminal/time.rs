@@ -9,14 +9,14 @@ use super::text::{Paint, QUIET, column, cut_middle};
 use crate::dashboard::machines::for_ms;
 use crate::dashboard::timeline::{Part, Picture, Timeline};
 
-/// The least width of names. A wide window gives them a quarter.
+/// Minimum width of the name column. In a wide window it takes a quarter of the width.
 const NAMES: usize = 22;
-/// Columns for how long a machine took.
+/// Width of the duration column.
 const TOOK: usize = 8;
-/// The least columns between two marks of the scale.
+/// Minimum number of columns between two axis ticks.
 const TICK: usize = 8;
 
-/// The lines above the rows: legend, caption and scale.
+/// Renders the lines above the rows: legend, caption and axis.
 pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let Some(picture) = picture else { return vec![Line::styled("No machine has begun yet.", QUIET)] };
     let mut lines = legend(picture, paint, room);
@@ -41,7 +41,7 @@ pub(super) fn rows(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'st
     picture.rows.iter().map(draw).collect()
 }
 
-/// The timeline of one machine.
+/// Renders the timeline of one machine.
 pub(super) fn of_one(node: &Node, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let picture = Picture::of_one(node);
     let mut lines = head(picture.as_ref(), paint, room);
@@ -49,7 +49,7 @@ pub(super) fn of_one(node: &Node, paint: Paint, room: usize) -> Vec<Line<'static
     lines
 }
 
-/// How wide names and bars are.
+/// Returns the widths of the name column and of the bars.
 fn widths(picture: &Picture, room: usize) -> (usize, usize) {
     let names = if picture.all == 1 { 0 } else { NAMES.max(room / 4) };
     (names, room.saturating_sub(names + TOOK).max(1))
@@ -63,7 +63,7 @@ fn scale(picture: &Picture, width: usize) -> String {
     text
 }
 
-/// Each cell shows the phase at the middle of its time span.
+/// Renders a row's bars. Each cell shows the phase at the midpoint of its time span.
 fn bars(picture: &Picture, row: &Timeline, paint: Paint, width: usize) -> Vec<Span<'static>> {
     let mut spans: Vec<(Option<Part>, usize)> = Vec::new();
     for cell in 0..width as u64 {
@@ -98,8 +98,8 @@ fn legend(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
     lines
 }
 
-/// Letters where there are no colours. Waiting is yellow or grey, work is blue, green or violet,
-/// and what went wrong is red.
+/// Returns the character and colour for a bar, using letters if colours are disabled. Waiting is
+/// yellow or grey, work is blue, green or violet, and failure is red.
 fn look(part: Part, paint: Paint) -> (char, Color) {
     let phase = part.like();
     let (letter, colour) = match phase {
@@ -120,7 +120,7 @@ fn look(part: Part, paint: Paint) -> (char, Color) {
         Phase::Locked => ('L', Color::Red),
         Phase::Ready | Phase::Unspecified => ('o', Color::Gray),
     };
-    // Phases that share a colour differ in their shade.
+    // Phases that share a colour use different shades.
     let shade = match phase {
         Phase::Discovered | Phase::Denied => '░',
         Phase::Approved | Phase::WaitingForToken | Phase::Locked => '▒',

@@ -1,8 +1,9 @@
-//! What the forms ask for, and where they lead.
+//! Tests of form submission and redirects.
 
 use super::*;
 
-/// Sends a form that is refused before any server is asked. Returns the page that it leads to.
+/// Submits a form that is rejected before any server is called. Returns the body and path of the
+/// page that it redirects to.
 pub(super) async fn refused(pages: &Pages, path: &str, form: &str) -> (String, String) {
     let (status, headers, _) = pages.post(path, form, &pages.origin()).await;
     assert_eq!(status, 303);
@@ -12,7 +13,7 @@ pub(super) async fn refused(pages: &Pages, path: &str, form: &str) -> (String, S
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_form_leads_back_to_its_page_and_never_to_another_site() {
+async fn form_redirects_back_and_never_to_other_site() {
     let pages = mk_open().await;
     let (text, next) = refused(&pages, "/approve", "back=%2F%3Fq%3Dr7").await;
     assert!(next.starts_with("/?q=r7&done=") && text.contains("No machine was ticked"), "{next}: {text}");
@@ -25,7 +26,7 @@ async fn a_form_leads_back_to_its_page_and_never_to_another_site() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
+async fn bulk_approval_offers_only_plain_workers_unticked() {
     let pages = mk_open().await;
     let waits = |number| mk_node(number, "PendingApproval");
     add(
@@ -43,7 +44,7 @@ async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
 }
 
 #[tokio::test]
-async fn the_page_after_an_approval_waits_until_the_records_show_it() {
+async fn approval_waits_until_cache_reflects_it() {
     let (board, node) = (Board::default(), mk_node(1, "PendingApproval"));
     let ids = [node.id.clone()];
     add(&board, [node]);

@@ -1,4 +1,4 @@
-//! The page of a cluster.
+//! Tests of the cluster page.
 
 use muster_proto::admin::v1::{
     CertificateExpiry, ClusterMaintenance, Condition, Etcd, EtcdMember, EtcdSnapshot, EtcdSnapshots, NodeMaintenance,
@@ -30,7 +30,7 @@ async fn operations(pages: &Pages, path: &str) -> String {
 }
 
 #[tokio::test]
-async fn it_shows_what_was_observed_and_escapes_it() {
+async fn cluster_page_shows_and_escapes_observed_state() {
     let (pages, _) = mk_seen_by(Role::Look);
     add(&pages.board, [mk_joined(1, Step::Idle)]);
     change_cluster(&pages, |cluster| {
@@ -56,7 +56,7 @@ async fn it_shows_what_was_observed_and_escapes_it() {
 }
 
 #[tokio::test]
-async fn only_an_administrator_gets_buttons_and_only_those_that_apply() {
+async fn only_administrator_sees_applicable_maintenance_buttons() {
     for (role, offered) in
         [(Role::Look, ""), (Role::Approve, ""), (Role::Administer, "Pause Drain Reboot Reboot Uncordon")]
     {
@@ -67,7 +67,7 @@ async fn only_an_administrator_gets_buttons_and_only_those_that_apply() {
 }
 
 #[tokio::test]
-async fn a_safety_pause_cannot_be_ended_with_a_button() {
+async fn safety_pause_hides_resume_button() {
     let (pages, _) = mk_seen_by(Role::Administer);
     add(&pages.board, []);
     for (safety_pauses, offered) in [(vec![], "Resume"), (vec![SafetyPause::default()], "")] {
@@ -78,7 +78,7 @@ async fn a_safety_pause_cannot_be_ended_with_a_button() {
 }
 
 #[tokio::test]
-async fn a_large_cluster_lists_machines_in_maintenance_first() {
+async fn large_cluster_lists_machines_in_maintenance_first() {
     let (pages, _) = mk_seen_by(Role::Look);
     add(
         &pages.board,
@@ -89,7 +89,7 @@ async fn a_large_cluster_lists_machines_in_maintenance_first() {
 }
 
 #[tokio::test]
-async fn forms_ask_for_plain_maintenance_only_and_only_from_these_pages() {
+async fn maintenance_forms_allow_only_basic_same_origin_operations() {
     let Some(Action::Maintain(drain)) = Action::maintenance("Drain", "7f".into()) else { panic!() };
     assert_eq!(
         (drain.action(), drain.force, drain.now, drain.nodes),

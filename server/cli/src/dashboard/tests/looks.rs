@@ -1,4 +1,4 @@
-//! How the pages show things: tiles, old records, long tables, times and the servers' texts.
+//! Tests of page rendering: tiles, stale records, long tables, times and server messages.
 
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{CertificateExpiry, Permit};
@@ -8,14 +8,14 @@ use crate::dashboard::board::now;
 use crate::dashboard::machines::shortened;
 use crate::dashboard::timeline::Picture;
 
-/// The value of the first attribute of that name.
+/// Returns the value of the first attribute called `name` in `page`.
 fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
     page.split_once(&format!(" {name}=\"")).expect(page).1.split('"').next().unwrap()
 }
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn an_open_page_gets_only_the_tiles_that_it_does_not_have() {
+async fn page_refresh_sends_only_new_tiles() {
     let pages = mk_open().await;
     add(&pages.board, [1, 2, 4, 5].map(|number| mk_racked(number, "r1", number)));
     let (_, _, first) = pages.get("/").await;
@@ -31,7 +31,7 @@ async fn an_open_page_gets_only_the_tiles_that_it_does_not_have() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn a_rack_and_a_tile_lead_to_their_machines() {
+async fn racks_and_tiles_link_to_their_machines() {
     let pages = mk_open().await;
     let node = |number| Node { id: format!("{number:08}-long"), ..mk_racked(number, ["r1", "r2"][number % 2], number) };
     add(&pages.board, (0..300).map(node).chain([Node { id: "00000008-twin".into(), ..mk_node(999, "Ready") }]));
@@ -51,7 +51,7 @@ async fn a_rack_and_a_tile_lead_to_their_machines() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn records_that_no_majority_confirms_are_marked_and_have_their_time() {
+async fn stale_records_are_marked_with_timestamp() {
     let pages = mk_open().await;
     pages.board.change(|records| records.update(Update::Synced));
     assert!(!pages.get("/").await.2.contains("unconfirmed"));
@@ -67,7 +67,7 @@ async fn records_that_no_majority_confirms_are_marked_and_have_their_time() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn no_page_has_backticks_or_a_command_beside_the_button_for_it() {
+async fn pages_omit_backticks_and_commands_that_duplicate_buttons() {
     let pages = mk_open().await;
     let said = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
     let waits = said(1, "PendingApproval", "compare the fingerprint, then `muster node approve 000001`");
@@ -80,7 +80,7 @@ async fn no_page_has_backticks_or_a_command_beside_the_button_for_it() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn access_says_what_ends_first_and_that_an_init_is_done() {
+async fn access_page_shows_completed_init_and_sorts_certificates() {
     let pages = mk_open().await;
     add(&pages.board, []);
     pages.board.change(|records| {
@@ -99,7 +99,7 @@ async fn access_says_what_ends_first_and_that_an_init_is_done() {
 }
 
 #[test]
-fn an_axis_has_round_times_and_a_long_name_keeps_its_end() {
+fn axis_ticks_are_round_and_long_names_keep_suffix() {
     let mut picture = Picture::of_one(&mk_node(1, "Ready")).unwrap();
     for (span, labels) in [(8_300, "0s 2s 4s 6s 8s"), (215_000, "0m 1m 2m 3m"), (900, "0ms 200ms 400ms 600ms 800ms")] {
         picture.span = span;

@@ -1,4 +1,4 @@
-//! An upgrade on the pages.
+//! Tests of how the pages show an upgrade.
 
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{
@@ -14,7 +14,7 @@ fn ago(seconds: i64) -> Option<Timestamp> {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn an_upgrade_has_a_bar_its_reasons_a_row_in_the_timeline_and_a_button_where_it_failed() {
+async fn upgrade_shows_progress_blockers_timeline_and_retry_button() {
     let pages = mk_open().await;
     let stage = |name: &str, seconds| Stage { version: "v1.37.0".into(), name: name.into(), began: ago(seconds) };
     let stages = vec![stage("control-planes", 600), stage("kubelets", 300)];

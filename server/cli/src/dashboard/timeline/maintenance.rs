@@ -1,4 +1,4 @@
-//! The bars of upgrades, reboots and drains that run, or have ended within a day.
+//! Timeline bars for upgrades, reboots and drains that are running or ended within the last day.
 
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
@@ -9,7 +9,7 @@ use crate::console::plain;
 use crate::dashboard::machines::now_ms;
 use crate::show;
 
-/// For this long after its end, maintenance is shown in place of earlier joins.
+/// How long after it ends maintenance is still shown instead of earlier joins.
 const SHOWN_MS: u64 = 24 * 3600 * 1000;
 
 const STAGES: [Part; 7] = [
@@ -26,12 +26,13 @@ fn ms(at: &Timestamp) -> u64 {
     u64::try_from(at.seconds).unwrap_or(0).saturating_mul(1000) + u64::try_from(at.nanos / 1_000_000).unwrap_or(0)
 }
 
-/// Its end, or now while it runs; `None` if it is too long ago.
+/// Returns the end time, or the current time if still running. Returns `None` if it ended more than
+/// `SHOWN_MS` ago.
 fn end(ended: Option<&Timestamp>) -> Option<u64> {
     Some(ended.map_or_else(now_ms, ms)).filter(|end| now_ms().saturating_sub(*end) < SHOWN_MS)
 }
 
-/// A row with the stages of the cluster's upgrade.
+/// Builds a row with the stages of the cluster's upgrade.
 pub(super) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
     let upgrade = cluster.maintenance.as_ref()?.upgrade.as_ref()?;
     let starts = || upgrade.stages.iter().map(|stage| stage.began.as_ref().map_or(0, ms));
@@ -42,8 +43,8 @@ pub(super) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
     Some(Timeline { name: plain(&format!("{} to {}", show::cluster_name(cluster), upgrade.to)), bars: bars.collect() })
 }
 
-/// The drain of a machine, and what followed it. The time in which it only stays cordoned is left
-/// out: that may be weeks.
+/// Builds the bars for a machine's drain and the work that followed it. Time spent only cordoned is
+/// omitted, because it can last weeks.
 pub(super) fn of_node(node: &Node) -> Vec<Bar> {
     let bars = node.maintenance.as_ref().and_then(|turn| {
         let is_held = matches!(turn.step(), Step::Drained | Step::Queued);

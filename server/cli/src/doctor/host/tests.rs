@@ -30,7 +30,7 @@ fn mk_answers() -> HostAnswers {
     HostAnswers { advertised: Ok(vec![Ipv4Addr::new(192, 0, 2, 1).into()]), ..HostAnswers::default() }
 }
 
-/// What is said of a host after `change`.
+/// Diagnoses a healthy host after applying `change` to it.
 fn diagnose(change: impl FnOnce(&mut Host, &mut HostAnswers)) -> Diagnosis {
     let (mut host, mut answers) = (mk_host(), mk_answers());
     change(&mut host, &mut answers);
@@ -43,7 +43,7 @@ fn found(change: impl FnOnce(&mut Host, &mut HostAnswers)) -> Vec<Finding> {
     diagnose(change).findings
 }
 
-/// The one finding, whose words are these.
+/// Asserts that `change` produces exactly one finding, with this severity, description and fix.
 fn check(change: impl FnOnce(&mut Host, &mut HostAnswers), severity: Severity, what: &str, fix: &str) {
     let findings = found(change);
     let [finding] = findings.as_slice() else { panic!("{what}: {findings:?}") };
@@ -53,12 +53,12 @@ fn check(change: impl FnOnce(&mut Host, &mut HostAnswers), severity: Severity, w
 }
 
 #[test]
-fn a_host_that_is_as_it_should_be_has_no_finding() {
+fn healthy_host_has_no_findings() {
     assert_eq!(found(|_, _| ()), []);
 }
 
 #[test]
-fn ports_that_can_not_be_had_are_named_with_their_settings() {
+fn unavailable_ports_are_reported_with_their_settings() {
     check(
         |host, _| host.ports.iter_mut().for_each(|port| port.taken = Some(ErrorKind::AddrInUse)),
         Problem,
@@ -80,7 +80,7 @@ fn ports_that_can_not_be_had_are_named_with_their_settings() {
 }
 
 #[test]
-fn a_server_that_runs_has_its_ports_and_says_itself_what_is_wrong() {
+fn running_server_is_diagnosed_from_its_health_page() {
     let runs = |line: &str| {
         let page = format!("[+]main-loop ok\n{line}\nreadyz check failed\n");
         move |host: &mut Host, answers: &mut HostAnswers| {
@@ -108,7 +108,7 @@ fn a_server_that_runs_has_its_ports_and_says_itself_what_is_wrong() {
 }
 
 #[test]
-fn what_would_end_a_start_is_said_before_it() {
+fn startup_blockers_are_reported_before_start() {
     check(
         |host, _| host.refusal = Ok(Some("d has no log".into())),
         Problem,
@@ -130,12 +130,12 @@ fn what_would_end_a_start_is_said_before_it() {
 }
 
 #[test]
-fn a_server_that_started_before_and_does_not_run_is_a_problem() {
+fn stopped_server_with_data_is_problem() {
     check(|host, _| host.has_data = true, Problem, "the server on this host does not run", "systemctl start muster");
 }
 
 #[test]
-fn only_what_could_be_looked_at_is_said_to_have_been() {
+fn skipped_checks_are_not_listed_as_checked() {
     let all = diagnose(|_, _| ());
     assert_eq!(
         all.looked_at,
@@ -162,7 +162,7 @@ fn only_what_could_be_looked_at_is_said_to_have_been() {
 }
 
 #[test]
-fn a_disk_that_forgets_is_full_far_away_or_slow_is_no_place_for_a_log() {
+fn volatile_full_remote_or_slow_disk_is_reported() {
     check(|host, _| host.disk.kind = Some(DiskKind::Memory), Problem, "/var/lib/muster lies in memory", "data_dir");
     check(
         |host, _| host.disk.kind = Some(DiskKind::Network),
@@ -182,7 +182,7 @@ fn a_disk_that_forgets_is_full_far_away_or_slow_is_no_place_for_a_log() {
 }
 
 #[test]
-fn a_name_that_others_are_told_must_lead_to_this_host() {
+fn advertised_name_must_resolve_to_non_loopback_address() {
     check(
         |_, answers| answers.advertised = Err("no such name".into()),
         Problem,
@@ -198,7 +198,7 @@ fn a_name_that_others_are_told_must_lead_to_this_host() {
 }
 
 #[test]
-fn a_clock_that_nobody_sets_and_few_open_files_are_warned_of() {
+fn unsynchronized_clock_and_low_file_limit_are_reported() {
     check(|host, _| host.clock_is_set = Some(false), Warning, "no time server sets this host's clock", "set-ntp true");
     assert_eq!(found(|host, _| host.clock_is_set = None), [], "nobody could say");
     check(
@@ -219,7 +219,7 @@ fn a_clock_that_nobody_sets_and_few_open_files_are_warned_of() {
 }
 
 #[test]
-fn settings_that_can_not_be_read_are_a_finding_and_a_host_without_a_server_is_none() {
+fn invalid_settings_are_finding_but_absent_server_is_not() {
     let judged = |look: HostLook| {
         let mut diagnosis = Diagnosis::default();
         judge(&look, &mk_answers(), &mut diagnosis);

@@ -1,4 +1,4 @@
-//! Nodes as people see them.
+//! Tests of node tables and descriptions.
 
 use muster_cluster::facts::Dropped;
 use muster_proto::Timestamp as At;
@@ -54,7 +54,7 @@ fn mk_waiting() -> Node {
 }
 
 #[test]
-fn the_table_marks_rehearsed_results_and_shows_an_id_for_want_of_a_name() {
+fn table_marks_simulated_nodes_and_falls_back_to_id() {
     assert_eq!(
         node_table(&[mk_node(), mk_waiting()], false, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
@@ -64,7 +64,7 @@ fn the_table_marks_rehearsed_results_and_shows_an_id_for_want_of_a_name() {
 }
 
 #[test]
-fn the_table_marks_nodes_whose_agent_is_away() {
+fn table_marks_disconnected_nodes() {
     let away = Away { how: How::Silent.into(), since: at(300 * 86_400) };
     let table = node_table(&[Node { connected: false, away: Some(away), ..mk_node() }], false, noon()).render(true);
     assert!(table.contains("[31mAway (was Ready)") && table.contains("away for 300d: it fell silent"), "{table}");
@@ -73,14 +73,14 @@ fn the_table_marks_nodes_whose_agent_is_away() {
         phase_in_table(&Node { phase, connected: false, rehearsed, ..mk_node() })
     };
     assert_eq!(shown("Ready", false), "Ready (no agent)");
-    // These have none, or say themselves what they wait for.
+    // In these phases a node has no agent, or the phase already explains the wait.
     for phase in ["PendingApproval", "Denied", "Approved", "Locked"] {
         assert_eq!(shown(phase, true), phase);
     }
 }
 
 #[test]
-fn the_wide_table_adds_identity() {
+fn wide_table_adds_identity_columns() {
     assert_eq!(
         node_table(&[mk_node()], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
@@ -91,7 +91,7 @@ fn the_wide_table_adds_identity() {
 }
 
 #[test]
-fn phases_are_coloured_by_whether_somebody_is_needed() {
+fn phases_are_coloured_by_health() {
     let painted = |phase: &str| {
         node_table(&[Node { phase: Phase::from_str_name(phase).unwrap().into(), ..mk_node() }], false, noon())
             .render(true)
@@ -102,12 +102,12 @@ fn phases_are_coloured_by_whether_somebody_is_needed() {
 }
 
 #[test]
-fn a_phase_of_a_newer_server_is_shown_as_none_and_not_as_another() {
+fn unknown_phase_is_shown_as_unspecified() {
     assert_eq!(shown_phase(&Node { phase: 99, ..mk_node() }), "Unspecified");
 }
 
 #[test]
-fn a_description_has_all_sections_and_ends_with_events() {
+fn description_has_all_sections_and_ends_with_events() {
     let mut node = mk_node();
     node.set_phase(Phase::Failed);
     node.steps = vec![StepStatus {
@@ -144,7 +144,7 @@ fn a_description_has_all_sections_and_ends_with_events() {
 }
 
 #[test]
-fn only_the_last_twenty_events_are_described() {
+fn description_shows_last_twenty_events() {
     let events: Vec<Event> = (0..25).map(|n| Event { message: format!("E{n}"), ..Event::default() }).collect();
     let mut fields = Fields::default();
     events_below(&mut fields, &events, noon());

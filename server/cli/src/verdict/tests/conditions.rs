@@ -1,4 +1,4 @@
-//! Conditions of clusters: causes, effects, and what is expected.
+//! Tests of cluster conditions: root causes, effects and expected disruption.
 
 use muster_proto::admin::v1::condition::Status::{False, NotApplicable, True, Unknown};
 use muster_proto::admin::v1::{
@@ -69,13 +69,13 @@ impl Fleet {
 }
 
 #[test]
-fn healthy_and_inapplicable_conditions_raise_nothing() {
+fn healthy_and_inapplicable_conditions_are_not_problems() {
     let fleet = mk_fleet(3, &[mk_condition("DNSReady", NotApplicable, "Disabled", &[])]);
     assert_eq!(fleet.verdict().sentence, "All is well: 3 machines Ready, 3 servers.");
 }
 
 #[test]
-fn each_false_condition_is_broken_at_once_and_names_its_cause_and_fix() {
+fn false_condition_is_reported_immediately_with_cause_and_fix() {
     for (kind, reason, what, fix) in [
         ("CertificatesValid", "Expired", "have expired on w1", "describe prod"),
         ("CertificatesValid", "ManualRenewalDue", "must be renewed by hand", "sign new ones"),
@@ -103,7 +103,7 @@ fn each_false_condition_is_broken_at_once_and_names_its_cause_and_fix() {
 }
 
 #[test]
-fn a_lost_quorum_is_one_problem_with_all_its_effects() {
+fn lost_etcd_quorum_is_one_problem_listing_its_effects() {
     let effects = [
         unknown("EtcdWritable", 60),
         failed("EtcdMembersReady", "MemberDown", &["w1", "w2"]),
@@ -139,7 +139,7 @@ fn effects_are_folded_into_their_cause() {
 }
 
 #[test]
-fn independent_faults_are_listed_in_the_order_of_their_types() {
+fn independent_faults_are_ordered_by_condition_type() {
     let conditions = [
         failed("DNSReady", "NoEndpoints", &[]),
         failed("SchedulerReady", "NotRunning", &["w2"]),
@@ -151,7 +151,7 @@ fn independent_faults_are_listed_in_the_order_of_their_types() {
 }
 
 #[test]
-fn every_pair_of_unhealthy_conditions_leaves_a_cause() {
+fn every_pair_of_unhealthy_conditions_has_root_cause() {
     let reasons = ["Unreachable", "Failing", "NotReady", "MemberDown", "EndpointNotReady", "LeaseExpired"];
     let states = reasons.map(|reason| (False, reason)).into_iter().chain([(Unknown, "Stale")]);
     let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| **kind != ClusterCondition::NodesReady);
@@ -168,7 +168,7 @@ fn every_pair_of_unhealthy_conditions_leaves_a_cause() {
 }
 
 #[test]
-fn unknown_is_never_well_and_is_one_problem() {
+fn unknown_conditions_are_reported_as_one_problem() {
     let said =
         |seconds| mk_fleet(3, &[unknown("EtcdQuorum", seconds), unknown("DNSReady", seconds)]).verdict().sentence;
     assert_eq!(said(19), "Nothing needs you yet, but the health of prod is unknown.");
@@ -176,10 +176,10 @@ fn unknown_is_never_well_and_is_one_problem() {
 }
 
 #[test]
-fn a_member_on_a_machine_that_is_away_belongs_to_that_machine() {
+fn down_etcd_member_is_attributed_to_disconnected_machine() {
     let conditions =
         [failed("EtcdMembersReady", "MemberDown", &["w0"]), failed("APIServersReady", "NotReady", &["w0"])];
-    // By itself, this machine would be a notice.
+    // On its own, this machine would be only a notice.
     let mut fleet = mk_fleet(3, &conditions).away(0, How::Unseen, 40);
     let problem = fleet.only();
     assert_eq!((problem.what.as_str(), problem.severity), ("w0 is away", Severity::Broken));
@@ -195,7 +195,7 @@ fn a_member_on_a_machine_that_is_away_belongs_to_that_machine() {
 }
 
 #[test]
-fn a_machine_that_is_away_explains_no_access_and_hides_nothing_else() {
+fn disconnected_machine_explains_only_lost_api_access() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
     assert_eq!(mk_fleet(1, &unreachable).away(0, How::Silent, 40).headings(), ["w0 is away"]);
     assert_eq!(mk_fleet(3, &unreachable).away(0, How::Silent, 40).headings().len(), 2);
@@ -206,7 +206,7 @@ fn a_machine_that_is_away_explains_no_access_and_hides_nothing_else() {
 }
 
 #[test]
-fn musters_own_work_excuses_only_the_control_plane_that_it_is_done_on() {
+fn maintenance_downgrades_only_affected_control_plane_to_notice() {
     let severity =
         |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity;
     assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0"])), Severity::Notice);
@@ -226,7 +226,7 @@ fn musters_own_work_excuses_only_the_control_plane_that_it_is_done_on() {
 }
 
 #[test]
-fn dns_gets_time_to_start_and_is_an_effect_without_a_ready_node() {
+fn dns_has_startup_grace_and_depends_on_ready_node() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
     assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
     let at = |step| mk_fleet(1, &[failed("DNSReady", "NoEndpoints", &[])]).at_step(0, step).only().severity;
@@ -240,7 +240,7 @@ fn dns_gets_time_to_start_and_is_an_effect_without_a_ready_node() {
 }
 
 #[test]
-fn a_deleted_node_is_named_as_such_and_a_foreign_node_has_its_own_line() {
+fn deleted_and_unmanaged_nodes_are_reported() {
     let mut fleet = mk_fleet(2, &[failed("NodesReady", "NodeMissing", &["w1"])]);
     assert_eq!(fleet.headings(), ["Nodes of prod were deleted: w1"]);
     let node = &mut fleet.nodes[1];
@@ -252,7 +252,7 @@ fn a_deleted_node_is_named_as_such_and_a_foreign_node_has_its_own_line() {
 }
 
 #[test]
-fn a_stopped_static_pod_is_reported_until_a_condition_of_the_cluster_covers_it() {
+fn stopped_static_pod_is_reported_until_condition_covers_it() {
     let headings = |conditions: &[Condition]| {
         let mut fleet = mk_fleet(1, conditions);
         fleet.nodes[0].conditions =
@@ -264,7 +264,7 @@ fn a_stopped_static_pod_is_reported_until_a_condition_of_the_cluster_covers_it()
 }
 
 #[test]
-fn a_held_renewal_and_an_overdue_snapshot_are_notices() {
+fn held_renewal_and_overdue_snapshot_are_notices() {
     let mut fleet = mk_fleet(1, &[mk_condition("CertificatesValid", True, "RenewalHeld", &["w0"])]);
     let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
     fleet.cluster.control_plane_certificates = vec![plane];

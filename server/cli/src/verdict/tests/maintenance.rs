@@ -1,11 +1,11 @@
-//! Upgrades, and machines that were told to reboot.
+//! Tests of problems reported for upgrades and requested reboots.
 
 use muster_proto::admin::v1::{ClusterMaintenance, ClusterUpgrade, NodeMaintenance, cluster_upgrade::Stage};
 
 use super::*;
 
 #[test]
-fn an_upgrade_needs_a_person_when_it_has_stopped_or_stands_still_for_half_an_hour() {
+fn upgrade_needs_attention_when_stopped_or_stalled_30_minutes() {
     let said = |stopped: &str, moved_s| {
         let (upgrade, moved) = (Some(ClusterUpgrade::default()), ago(moved_s));
         let maintenance = Some(ClusterMaintenance { upgrade, moved, stopped: stopped.into(), ..Default::default() });
@@ -19,7 +19,7 @@ fn an_upgrade_needs_a_person_when_it_has_stopped_or_stands_still_for_half_an_hou
 }
 
 #[test]
-fn an_upgrade_that_was_cancelled_among_the_control_planes_needs_a_person() {
+fn partly_applied_cancelled_upgrade_needs_attention() {
     let needs = |stage: &str, runs: &str| {
         let stages = vec![Stage { version: "v1.37.0".into(), name: stage.into(), began: None }];
         let upgrade = Some(ClusterUpgrade { stages, cancelled: true, ended: ago(1), ..Default::default() });
@@ -36,7 +36,7 @@ fn an_upgrade_that_was_cancelled_among_the_control_planes_needs_a_person() {
 }
 
 #[test]
-fn a_wave_of_reboots_needs_nobody_until_its_time_is_over() {
+fn rebooting_machines_are_ignored_until_deadline() {
     let said = |left_s: i64| {
         let mut pool = mk_pool(10, &[(How::Stopped, 400); 2]);
         let maintenance = NodeMaintenance { back_by: ago(-left_s), ..NodeMaintenance::default() };

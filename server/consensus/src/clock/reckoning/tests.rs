@@ -5,7 +5,8 @@ const SECOND: u64 = 1_000;
 const DAY: u64 = 24 * 3600 * SECOND;
 const YEAR: u64 = 365 * DAY;
 
-/// A server, the voters, and what their clocks are wrong by. The state takes every stamp.
+/// A simulated server, the voters, and the error of each clock. Every timestamp is written to the
+/// state.
 struct World {
     reckoning: Reckoning,
     at: u64,
@@ -15,7 +16,7 @@ struct World {
 }
 
 impl World {
-    /// Server 1 starts, in a group of so many, with a state that was last written so long ago.
+    /// Starts server 1 in a group of `voters`, with a state that was last written `off_for` ms ago.
     fn started(voters: u64, off_for: u64, wrong_by: i64) -> Self {
         let latest_ms = NOW_MS - off_for;
         let shown_ms = NOW_MS.saturating_add_signed(wrong_by);
@@ -31,7 +32,7 @@ impl World {
         self.true_ms().saturating_add_signed(self.wrong_by.get(&id).copied().unwrap_or(0))
     }
 
-    /// Time passes, a second at a time, and each time something is written.
+    /// Advances time by `ms` in 1 s steps, and writes a timestamp at each step.
     fn pass(&mut self, ms: u64) -> &mut Self {
         let until = self.at + ms;
         while self.at < until {
@@ -39,7 +40,7 @@ impl World {
             let before = self.latest_ms;
             self.latest_ms = before.max(self.stamp());
             assert!(self.latest_ms > before, "time stood still");
-            // The state is looked at again when that is in it.
+            // Let the estimate observe the timestamp that was just written.
             self.stamp();
         }
         self
@@ -50,7 +51,7 @@ impl World {
         self.reckoning.stamp(self.at)
     }
 
-    /// Those servers were asked for their clocks.
+    /// Records a clock reading from each of the given servers.
     fn hear(&mut self, ids: impl IntoIterator<Item = ServerId>) -> &mut Self {
         for id in ids {
             self.reckoning.heard(self.at, id, self.shown(id));
@@ -58,14 +59,14 @@ impl World {
         self
     }
 
-    /// By how much the fleet's time is ahead of the true one.
+    /// Returns how far fleet time is ahead of the true time, in milliseconds.
     fn ahead(&mut self) -> i64 {
         signed(self.stamp()) - signed(self.true_ms())
     }
 }
 
 #[test]
-fn one_bad_second_of_a_clock_moves_nothing() {
+fn brief_clock_jump_is_ignored() {
     let mut world = World::started(1, 0, 0);
     for leap in [signed(2 * YEAR), -signed(2 * YEAR), signed(DAY), -signed(DAY)] {
         world.pass(5 * SECOND).wrong_by.insert(1, leap);
@@ -77,7 +78,7 @@ fn one_bad_second_of_a_clock_moves_nothing() {
 }
 
 #[test]
-fn a_clock_that_was_put_right_is_followed_once_it_has_stayed() {
+fn clock_jump_is_followed_once_stable() {
     let mut founded_in_1970 = World::started(1, 0, 0);
     founded_in_1970.latest_ms = 0;
     founded_in_1970.wrong_by.insert(1, -signed(NOW_MS));
@@ -91,7 +92,7 @@ fn a_clock_that_was_put_right_is_followed_once_it_has_stayed() {
 }
 
 #[test]
-fn corrections_are_followed_at_once() {
+fn small_corrections_are_followed_immediately() {
     let mut world = World::started(1, 0, 0);
     for wrong_by in [400, 900, 1_500, 1_000, 200] {
         world.pass(SECOND).wrong_by.insert(1, wrong_by);
@@ -100,19 +101,19 @@ fn corrections_are_followed_at_once() {
 }
 
 #[test]
-fn a_fleet_that_was_off_has_the_right_time_at_once_and_after_years_soon() {
+fn fleet_time_recovers_after_long_downtime() {
     assert_eq!(World::started(1, 300 * DAY, 0).ahead(), 0);
     let mut for_years = World::started(1, 3 * YEAR, 0);
     assert_eq!(for_years.ahead(), -signed(3 * YEAR));
     for_years.pass(SETTLES_MS + SECOND);
     assert_eq!(for_years.ahead(), 0);
-    // Others stay where they are meanwhile.
+    // With 3 voters, the other clocks confirm the time immediately.
     let mut three = World::started(3, 3 * YEAR, 0);
     assert_eq!(three.hear([2, 3]).ahead(), 0);
 }
 
 #[test]
-fn one_wrong_clock_of_three_moves_nothing_whoever_leads() {
+fn one_wrong_clock_of_three_is_ignored() {
     for wrong_by in [30 * DAY, 400 * DAY].map(signed).into_iter().flat_map(|by| [by, -by]) {
         let mut leader = World::started(3, 60 * SECOND, wrong_by);
         assert_eq!(leader.hear([2, 3]).pass(2 * SETTLES_MS).ahead(), 0);
@@ -126,7 +127,7 @@ fn one_wrong_clock_of_three_moves_nothing_whoever_leads() {
 }
 
 #[test]
-fn two_bad_seconds_of_two_clocks_move_nothing() {
+fn brief_jumps_of_two_clocks_are_ignored() {
     let mut world = World::started(3, 60 * SECOND, 0);
     world.hear([2, 3]).pass(10 * SECOND);
     for id in [2, 3] {
@@ -137,16 +138,16 @@ fn two_bad_seconds_of_two_clocks_move_nothing() {
 }
 
 #[test]
-fn until_a_majority_of_the_clocks_is_known_time_goes_on_from_the_last_entry() {
+fn time_continues_from_last_entry_without_clock_quorum() {
     let mut world = World::started(3, 60 * SECOND, signed(30 * DAY));
     assert_eq!(world.pass(10 * SECOND).ahead(), -signed(60 * SECOND));
     assert_eq!(world.reckoning.offset(1), None);
-    // One more is a majority; that one is a month ahead says nothing.
+    // A second clock makes a quorum. The local clock, a month ahead, has no effect.
     assert_eq!(world.hear([2]).ahead(), 0);
 }
 
 #[test]
-fn where_two_voters_differ_time_goes_on_as_it_did() {
+fn two_disagreeing_voters_do_not_adjust_fleet_time() {
     for wrong_by in [signed(DAY), -signed(DAY)] {
         let mut world = World::started(2, 0, 0);
         world.hear([2]).pass(10 * SECOND);
@@ -157,7 +158,7 @@ fn where_two_voters_differ_time_goes_on_as_it_did() {
 }
 
 #[test]
-fn time_that_was_pushed_ahead_goes_half_as_fast_until_the_clocks_are_there() {
+fn time_ahead_of_clocks_runs_at_half_speed() {
     let mut world = World::started(1, 0, signed(3600 * SECOND));
     assert_eq!(world.pass(10 * SECOND).ahead(), signed(3600 * SECOND));
     world.wrong_by.insert(1, 0);

@@ -1,15 +1,15 @@
-//! Feature gates that a Kubernetes version does not know. kubeadm refuses an unknown gate of its
-//! own, and other components do not start with one.
+//! Detects feature gates that a Kubernetes version does not have. kubeadm rejects unknown kubeadm
+//! gates, and other components fail to start with an unknown gate.
 //!
-//! Read off the sources of 1.31 to 1.36 (`pkg/features`, `k8s.io/apiserver/pkg/features` and
-//! others; `cmd/kubeadm/app/features`).
+//! The data comes from the Kubernetes 1.31 to 1.36 sources (`pkg/features`,
+//! `k8s.io/apiserver/pkg/features` and others; `cmd/kubeadm/app/features`).
 
 use std::ops::RangeInclusive;
 
-/// The minor versions whose sources were read.
+/// The Kubernetes minor versions that the tables below cover.
 const KNOWN: RangeInclusive<u32> = 31..=36;
 
-/// kubeadm's own, and the minor versions among those that have them.
+/// kubeadm's feature gates, each with the minor versions in `KNOWN` that have it.
 const OF_KUBEADM: [(&str, RangeInclusive<u32>); 6] = [
     ("ControlPlaneKubeletLocalMode", 31..=35),
     ("EtcdLearnerMode", 31..=32),
@@ -19,7 +19,7 @@ const OF_KUBEADM: [(&str, RangeInclusive<u32>); 6] = [
     ("WaitForAllControlPlaneComponents", 31..=34),
 ];
 
-/// Those of the other components by the first minor version without them.
+/// Removed feature gates of the other components, grouped by the first minor version without them.
 const REMOVED: [(u32, &[&str]); 5] = [
     (
         32,
@@ -104,7 +104,7 @@ const REMOVED: [(u32, &[&str]); 5] = [
     ),
 ];
 
-/// Why kubeadm of that minor version refuses a gate, if it is known to.
+/// Returns an error message if the given kubeadm minor version is known to reject the feature gate.
 pub(super) fn why_not_kubeadms(name: &str, minor: u32) -> Option<String> {
     if !KNOWN.contains(&minor) {
         return None;
@@ -115,7 +115,7 @@ pub(super) fn why_not_kubeadms(name: &str, minor: u32) -> Option<String> {
         .then(|| format!("kubeadm 1.{minor} has no such feature gate (it has {})", known.join(", ")))
 }
 
-/// Why a component of that minor version would not start with a gate, if it is known not to.
+/// Returns an error message if the feature gate was removed in or before the given minor version.
 pub(super) fn why_not(name: &str, minor: u32) -> Option<String> {
     let (since, _) = REMOVED.iter().find(|(since, names)| *since <= minor && names.contains(&name))?;
     Some(format!(

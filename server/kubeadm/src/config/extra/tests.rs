@@ -13,7 +13,7 @@ fn problems(version: &str, extra: Value) -> Vec<String> {
 }
 
 #[test]
-fn what_a_cluster_file_may_say_is_accepted_in_either_shape() {
+fn valid_fields_are_accepted_in_old_and_new_formats() {
     let newest = json!({
         "init": { "skipPhases": ["addon/kube-proxy"], "timeouts": { "etcdAPICall": "5m0s" } },
         "cluster": {
@@ -42,7 +42,7 @@ fn what_a_cluster_file_may_say_is_accepted_in_either_shape() {
 }
 
 #[test]
-fn what_muster_owns_is_refused_with_path_and_reason() {
+fn muster_managed_fields_are_rejected_with_path_and_reason() {
     let extra = json!({
         "init": { "bootstrapTokens": [], "certificateKey": "00", "localAPIEndpoint": { "advertiseAddress": "192.0.2.1" }, "dryRun": true, "kind": "X" },
         "cluster": {
@@ -68,7 +68,7 @@ fn what_muster_owns_is_refused_with_path_and_reason() {
 }
 
 #[test]
-fn unknown_fields_are_refused_at_every_depth() {
+fn unknown_fields_are_rejected_at_every_depth() {
     for (extra, problem) in [
         (json!({ "init": { "x": 1 } }), "kubeadm.init.x: unknown field"),
         (json!({ "cluster": { "etcd": { "local": { "x": 1 } } } }), "kubeadm.cluster.etcd.local.x: unknown field"),
@@ -84,7 +84,7 @@ fn unknown_fields_are_refused_at_every_depth() {
 }
 
 #[test]
-fn fields_of_another_version_say_where_they_belong() {
+fn unavailable_field_error_names_supporting_version() {
     for (version, extra, problem) in [
         (
             "v1.30.1",
@@ -107,7 +107,7 @@ fn fields_of_another_version_say_where_they_belong() {
 }
 
 #[test]
-fn wrong_shapes_say_what_is_wanted() {
+fn type_errors_name_expected_type() {
     for (extra, problem) in [
         (json!({ "init": [] }), "kubeadm.init: must be an object"),
         (json!({ "init": { "skipPhases": "addon" } }), "kubeadm.init.skipPhases: must be a list of text"),
@@ -157,7 +157,7 @@ fn wrong_shapes_say_what_is_wanted() {
 }
 
 #[test]
-fn a_flag_given_twice_is_refused_where_the_api_has_a_map_for_flags() {
+fn repeated_flag_is_rejected_before_v1beta4() {
     let issuers =
         json!([{ "name": "service-account-issuer", "value": "a" }, { "name": "service-account-issuer", "value": "b" }]);
     let extra = json!({ "cluster": { "apiServer": { "extraArgs": issuers } } });
@@ -170,7 +170,7 @@ fn a_flag_given_twice_is_refused_where_the_api_has_a_map_for_flags() {
 }
 
 #[test]
-fn a_kubelets_address_for_all_nodes_may_only_name_a_family() {
+fn cluster_wide_node_ip_may_only_select_address_family() {
     let with = |address: &str| {
         problems("v1.36.2", json!({ "join": { "nodeRegistration": { "kubeletExtraArgs": { "node-ip": address } } } }))
     };
@@ -179,7 +179,7 @@ fn a_kubelets_address_for_all_nodes_may_only_name_a_family() {
 }
 
 #[test]
-fn the_api_servers_own_port_is_the_clusters_and_a_port() {
+fn api_server_bind_port_is_read_and_validated() {
     let fields = |port: Value| json!({ "init": { "localAPIEndpoint": { "bindPort": port } } });
     assert_eq!(problems("v1.36.2", fields(json!(8443))), [""; 0]);
     assert_eq!(api_port(&serde_json::from_value(fields(json!(8443))).unwrap()), 8443);
@@ -192,17 +192,17 @@ fn the_api_servers_own_port_is_the_clusters_and_a_port() {
     }
 }
 
-/// A document of a multi-document vector.
+/// Returns the document of the given kind from a multi-document test vector.
 fn document(name: &str, kind: &str) -> Value {
     let text = vectors::text(name);
     let trees = text.split("\n---\n").map(|part| serde_saphyr::from_str::<Value>(part).unwrap());
     trees.into_iter().find(|tree| tree["kind"] == kind).unwrap()
 }
 
-/// Everything that kubeadm prints as its default must be in the schema; what Muster owns may be
-/// refused, nothing may be unknown or of another shape.
+/// Every field in kubeadm's printed defaults must be in the schema with the right type. Only
+/// Muster-managed fields may be rejected.
 #[test]
-fn every_field_that_kubeadm_prints_is_known() {
+fn schema_covers_all_kubeadm_default_fields() {
     let vector = "config/init-defaults-kubelet.yaml";
     let extra = json!({
         "init": document(vector, "InitConfiguration"),
@@ -218,7 +218,7 @@ fn every_field_that_kubeadm_prints_is_known() {
 }
 
 #[test]
-fn lifetimes_are_read_as_kubeadm_reads_them() {
+fn ca_lifetime_is_parsed_as_go_duration() {
     let fields = |lifetime: &str| KubeadmFields {
         cluster: json!({ "caCertificateValidityPeriod": lifetime }),
         ..KubeadmFields::default()
@@ -228,7 +228,7 @@ fn lifetimes_are_read_as_kubeadm_reads_them() {
 }
 
 #[test]
-fn durations_are_those_of_go() {
+fn duration_parsing_follows_go_syntax() {
     for text in ["0", "5m", "1h30m0s", "1.5h", "100ms", "2us", "2µs"] {
         assert!(go_duration(text).is_some(), "{text}");
     }
@@ -238,7 +238,7 @@ fn durations_are_those_of_go() {
 }
 
 #[test]
-fn fields_of_etcd_that_exclude_or_need_each_other_are_told() {
+fn conflicting_or_incomplete_etcd_fields_are_rejected() {
     let found = |etcd: Value| problems("v1.36.2", json!({ "cluster": { "etcd": etcd } })).join("; ");
     let [ca, crt, key] = ["/ca.crt", "/c.crt", "/c.key"];
     let whole = json!({ "endpoints": ["https://192.0.2.31:2379"], "caFile": ca, "certFile": crt, "keyFile": key });
@@ -257,7 +257,7 @@ fn fields_of_etcd_that_exclude_or_need_each_other_are_told() {
 }
 
 #[test]
-fn external_etcd_is_seen() {
+fn external_etcd_is_detected() {
     let extra = |cluster: Value| KubeadmFields { cluster, ..KubeadmFields::default() };
     assert_eq!(etcd_topology(&extra(Value::Null)), EtcdTopology::Stacked);
     assert_eq!(etcd_topology(&extra(json!({ "etcd": { "local": {} } }))), EtcdTopology::Stacked);
@@ -301,9 +301,9 @@ fn any_tree() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    /// Checking and merging never panic, and what is merged in never changes what Muster owns.
+    /// Validation and merging never panic, and merging never changes a Muster-managed field.
     #[test]
-    fn no_tree_breaks_the_check_or_reaches_what_is_owned(tree in any_tree(), minor in 20u32..38) {
+    fn arbitrary_input_never_panics_or_overrides_managed_fields(tree in any_tree(), minor in 20u32..38) {
         let version = KubernetesVersion::parse(&format!("v1.{minor}.0")).unwrap();
         let extra = KubeadmFields { init: tree.clone(), cluster: tree.clone(), join: tree.clone(), kubelet: tree.clone(), proxy: tree.clone() };
         let _ = validate_extra(&version, &extra);
@@ -316,7 +316,7 @@ proptest! {
 }
 
 #[test]
-fn feature_gates_that_a_version_does_not_have_are_refused() {
+fn unavailable_feature_gates_are_rejected() {
     let gates = |version, name: &str| {
         let told = json!({
             "cluster": {
@@ -338,7 +338,7 @@ fn feature_gates_that_a_version_does_not_have_are_refused() {
 }
 
 #[test]
-fn kubelet_fields_of_another_type_are_refused_as_the_kubelet_would() {
+fn kubelet_fields_with_wrong_type_are_rejected() {
     let told = json!({ "kubelet": {
         "maxPods": "200", "clusterDNS": "10.96.0.10", "systemReserved": { "cpu": 1 }, "failSwapOn": false,
         "kubeReserved": { "memory": "1Gi" }, "streamingConnectionIdleTimeout": "4h0m0s",

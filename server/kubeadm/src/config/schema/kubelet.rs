@@ -1,8 +1,8 @@
-//! The top-level fields of `KubeletConfiguration`, `kubelet.config.k8s.io/v1beta1`. What they hold
-//! is left to the kubelet.
+//! The top-level fields of `KubeletConfiguration` (`kubelet.config.k8s.io/v1beta1`). Nested values
+//! are left to the kubelet to validate.
 //!
-//! Source: `k8s.io/kubelet/config/v1beta1/types.go` of Kubernetes 1.36. Earlier kubelets know fewer
-//! and warn of the rest.
+//! Source: `k8s.io/kubelet/config/v1beta1/types.go` of Kubernetes 1.36. Earlier kubelets support
+//! fewer fields and warn about the rest.
 
 use super::{
     API_VERSION, Field, KIND,
@@ -10,7 +10,7 @@ use super::{
     f,
 };
 
-/// `KubeletConfiguration`.
+/// The fields of `KubeletConfiguration`.
 #[rustfmt::skip]
 pub(in crate::config) const KUBELET: &[Field] = &[
     API_VERSION,

@@ -1,8 +1,8 @@
-//! The top-level fields of `KubeProxyConfiguration`, `kubeproxy.config.k8s.io/v1alpha1`. What they
-//! hold is left to kube-proxy.
+//! The top-level fields of `KubeProxyConfiguration` (`kubeproxy.config.k8s.io/v1alpha1`). Nested
+//! values are left to kube-proxy to validate.
 //!
-//! Source: `k8s.io/kube-proxy/config/v1alpha1/types.go` of Kubernetes 1.36. Earlier ones know fewer
-//! and warn of the rest.
+//! Source: `k8s.io/kube-proxy/config/v1alpha1/types.go` of Kubernetes 1.36. Earlier versions
+//! support fewer fields and warn about the rest.
 
 use super::{
     API_VERSION, Field, KIND,
@@ -10,7 +10,7 @@ use super::{
     f,
 };
 
-/// `KubeProxyConfiguration`.
+/// The fields of `KubeProxyConfiguration`.
 #[rustfmt::skip]
 pub(in crate::config) const PROXY_CONFIGURATION: &[Field] = &[
     API_VERSION,

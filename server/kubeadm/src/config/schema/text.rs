@@ -1,11 +1,10 @@
-//! What kubeadm takes in some fields that are text (`apis/kubeadm/validation/validation.go` of
-//! 1.36).
+//! Validators for string fields, following kubeadm 1.36 (`apis/kubeadm/validation/validation.go`).
 
 use std::net::IpAddr;
 
 use muster_cluster::names::check_subdomain;
 
-/// The part of an image's name before its last: a registry with or without a port, and a path
+/// Checks whether `text` is an image repository: a registry with an optional port and path
 /// (`ReferenceRegexp` of github.com/distribution/reference).
 pub(super) fn is_repository(text: &str) -> bool {
     let is_part = |part: &str| {
@@ -30,7 +29,8 @@ fn is_bracketed(host: &str) -> bool {
     inner.is_some_and(|address| address.parse::<std::net::Ipv6Addr>().is_ok())
 }
 
-/// An address, or a DNS name, the first label perhaps `*`.
+/// Checks whether `text` is a valid certificate SAN: an IP address, or a DNS name whose first label
+/// may be `*`.
 pub(in crate::config) fn is_certificate_name(text: &str) -> bool {
     text.parse::<IpAddr>().is_ok() || check_subdomain(text.strip_prefix("*.").unwrap_or(text)).is_ok()
 }
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_repository_is_a_registry_and_a_path_without_a_scheme() {
+    fn image_repository_is_registry_and_path_without_scheme() {
         for good in [
             "registry.k8s.io",
             "registry.site.example:5000/k8s",
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificates_names_are_dns_names_or_addresses() {
+    fn certificate_sans_are_dns_names_or_addresses() {
         for good in ["api.site.example", "*.k8s.site.example", "198.51.100.10", "2001:db8::10"] {
             assert!(is_certificate_name(good), "{good}");
         }

@@ -1,4 +1,4 @@
-//! Versions of vendors, and generated values that a real kubeadm judges.
+//! Tests of vendor version suffixes, and of generated specs against a real kubeadm binary.
 
 use muster_cluster::ClusterSpec;
 use proptest::{prelude::*, sample::select, strategy::ValueTree as _, test_runner::TestRunner};
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{cluster_spec, together, version::check_skew};
 
-/// Suffixes in the forms that vendors' kubelets and API servers print.
+/// Version suffixes as reported by vendor builds of the kubelet and the API server.
 const SUFFIXES: [&str; 11] = [
     "+fips.1",
     "+vmware.1-fips.1",
@@ -28,7 +28,7 @@ const SUFFIXES: [&str; 11] = [
 ];
 
 #[test]
-fn kubernetes_version_reaches_kubeadm_as_it_was_written_and_only_comparisons_leave_the_suffix_out() {
+fn vendor_suffix_is_rendered_but_ignored_in_comparisons() {
     let plain = version("v1.34.3");
     for text in SUFFIXES.map(|suffix| format!("v1.34.3{suffix}")) {
         assert_eq!(cluster_spec::check_version(&text), Ok(()));
@@ -77,12 +77,13 @@ fn any_spec() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Specs that Muster takes. Asking kubeadm about one takes a twentieth of a second.
+/// The number of specs accepted by Muster that are checked with kubeadm. Each check takes about 50
+/// ms.
 const TAKEN: usize = 40;
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn what_a_real_kubeadm_refuses_muster_refuses_before() {
+fn specs_accepted_by_muster_pass_kubeadm_validation() {
     let kubeadm = kubeadm();
     let (folder, mut runner, any_spec) = (tempfile::tempdir().unwrap(), TestRunner::deterministic(), any_spec());
     let specs = std::iter::repeat_with(|| any_spec.new_tree(&mut runner).unwrap().current()).take(100 * TAKEN);

@@ -1,4 +1,4 @@
-//! Inputs that say something about every field.
+//! Test inputs that populate every field.
 
 use muster_cluster::{KeyAlgorithm, KubeadmFields};
 use serde_json::json;
@@ -45,7 +45,7 @@ fn timeouts() -> Timeouts {
     }
 }
 
-/// Fields of a cluster file that exist in every API, arguments in the newest shape.
+/// Returns cluster file fields that are valid for `api`, with arguments in the newest format.
 fn extra(api: ConfigApi) -> KubeadmFields {
     let mut extra = KubeadmFields {
         init: json!({ "nodeRegistration": { "ignorePreflightErrors": ["Swap"] }, "skipPhases": ["addon/kube-proxy"] }),

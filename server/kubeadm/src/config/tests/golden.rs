@@ -1,7 +1,7 @@
-//! Rendered files, frozen: a change here changes what every machine boots with. They lie in
-//! `config/golden/`.
+//! Golden tests for rendered files, which are stored in `config/golden/`. A change here changes the
+//! configuration of every machine.
 //!
-//! After an intended change, run these tests with `UPDATE_GOLDEN=1` and read the difference.
+//! After an intended change, run these tests with `UPDATE_GOLDEN=1` and review the diff.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::super::*;
 use super::fixtures::{init, join_control_plane, join_worker};
 
-/// One version of Kubernetes for each API.
+/// One Kubernetes version for each kubeadm API version.
 const VERSIONS: [(&str, &str); 3] = [("v1beta2", "v1.21.14"), ("v1beta3", "v1.30.4"), ("v1beta4", "v1.36.2")];
 
 fn check(name: &str, rendered: Result<Rendered, ConfigError>) {
@@ -26,32 +26,32 @@ fn check(name: &str, rendered: Result<Rendered, ConfigError>) {
 }
 
 #[test]
-fn init_files_are_as_frozen() {
+fn init_config_matches_golden_files() {
     for (api, version) in VERSIONS {
         check(&format!("init-{api}.yaml"), render_init(&init(version)));
     }
 }
 
 #[test]
-fn worker_join_files_are_as_frozen() {
+fn worker_join_config_matches_golden_files() {
     for (api, version) in VERSIONS {
         check(&format!("join-worker-{api}.yaml"), render_join(&join_worker(version)));
     }
 }
 
 #[test]
-fn control_plane_join_files_are_as_frozen() {
+fn control_plane_join_config_matches_golden_files() {
     for (api, version) in VERSIONS {
         check(&format!("join-control-plane-{api}.yaml"), render_join(&join_control_plane(version)));
     }
 }
 
 #[test]
-fn a_join_line_hands_kubeadm_the_same_configuration_in_a_posix_shell() {
+fn join_command_pipes_same_config_through_posix_shell() {
     let mut inputs = join_control_plane("v1.36.2");
     inputs.node.kubelet_args.push(("note".into(), r"it's \n and $HOME".into()));
     let line = render_join_line(&inputs).unwrap();
-    // The shell's own work is real; kubeadm is a function that shows what it was given.
+    // Use a real shell, with kubeadm stubbed by a function that prints its input.
     let script = format!("kubeadm() {{ echo \"$@\" >&2; cat \"$3\"; }}\n{}", line.expose());
     let shell = std::process::Command::new("sh").arg("-c").arg(script).output().unwrap();
     assert!(String::from_utf8_lossy(&shell.stderr).starts_with("join --config /dev/stdin"));

@@ -1,7 +1,8 @@
-//! `kubeadm config validate` of a real kubeadm on what is rendered for its version:
-//! `$K8S_LAB/bin/kubeadm`, of 1.31 or later.
+//! Runs `kubeadm config validate` on rendered files, using the real binary at
+//! `$K8S_LAB/bin/kubeadm` (1.31 or later).
 //!
-//! It knows `v1beta4` and, as deprecated, `v1beta3`; `v1beta2` has golden files only.
+//! That binary supports `v1beta4` and the deprecated `v1beta3`. `v1beta2` is covered by golden
+//! files only.
 
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
@@ -13,17 +14,18 @@ use super::fixtures::{init_for, join_control_plane_for, join_worker_for};
 use crate::vectors;
 use crate::version::ConfigApi;
 
-/// The minor version of which the kubelet's and kube-proxy's fields are listed.
+/// The Kubernetes minor version that the kubelet and kube-proxy schemas are taken from.
 const COMPONENTS_MINOR: u32 = 36;
-/// Those of its fields that the kubeadm of the end-to-end tier does not know.
+/// Schema fields that the kubeadm version used in end-to-end tests does not support.
 const ADDED_AFTER_1_34: [&str; 2] = ["memoryReservationPolicy", "tlsCurvePreferences"];
 
-/// A real kubeadm, and what it says of itself.
+/// A real kubeadm binary and its detected version.
 pub(super) struct Kubeadm {
     program: PathBuf,
     pub(super) version: String,
     minor: u32,
-    /// It refuses `v1beta3` without `--allow-deprecated-api`, a flag that older ones don't know.
+    /// Whether the binary has `--allow-deprecated-api`. If so, it rejects `v1beta3` without that
+    /// flag.
     has_deprecation_flag: bool,
 }
 
@@ -38,7 +40,7 @@ pub(super) fn kubeadm() -> Kubeadm {
     Kubeadm { program, version, minor, has_deprecation_flag }
 }
 
-/// What kubeadm says of a file; empty if it has nothing to say.
+/// Runs `kubeadm config validate` on `text`, and returns kubeadm's stderr if validation fails.
 pub(super) fn validate(kubeadm: &Kubeadm, folder: &Path, text: &str) -> Result<(), String> {
     let file = folder.join("config.yaml");
     std::fs::write(&file, text).unwrap();
@@ -55,7 +57,7 @@ pub(super) fn validate(kubeadm: &Kubeadm, folder: &Path, text: &str) -> Result<(
     }
 }
 
-/// kubeadm looks whether the discovery file exists.
+/// Creates an empty discovery file, because kubeadm checks that it exists.
 fn with_discovery_file(mut inputs: JoinInputs, folder: &Path) -> JoinInputs {
     let path = folder.join("discovery.conf");
     std::fs::write(&path, "").unwrap();
@@ -75,13 +77,13 @@ fn judge(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn a_real_kubeadm_accepts_the_init_file() {
+fn real_kubeadm_accepts_init_config() {
     judge(|version, api, _| init_file::render_for(api, &init_for(version, api)).unwrap());
 }
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn a_real_kubeadm_accepts_a_workers_join_file() {
+fn real_kubeadm_accepts_worker_join_config() {
     judge(|version, api, folder| {
         let inputs = with_discovery_file(join_worker_for(version, api), folder);
         join_file::render_for(api, &inputs).unwrap()
@@ -90,13 +92,13 @@ fn a_real_kubeadm_accepts_a_workers_join_file() {
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn a_real_kubeadm_accepts_a_control_planes_join_file() {
+fn real_kubeadm_accepts_control_plane_join_config() {
     judge(|version, api, _| join_file::render_for(api, &join_control_plane_for(version, api)).unwrap());
 }
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn a_real_kubeadm_refuses_an_unknown_field_so_that_its_word_counts() {
+fn real_kubeadm_rejects_unknown_field() {
     let kubeadm = kubeadm();
     let folder = tempfile::tempdir().unwrap();
     let inputs = join_control_plane_for(&kubeadm.version, ConfigApi::V1Beta4);
@@ -106,8 +108,8 @@ fn a_real_kubeadm_refuses_an_unknown_field_so_that_its_word_counts() {
     assert!(verdict.contains("noSuchField"), "{verdict}");
 }
 
-/// A value of the right shape for every field that an API has: whatever the schema calls known must
-/// be known to kubeadm.
+/// Builds a sample value for every field of an API version, to check that kubeadm recognises the
+/// whole schema.
 fn everything(fields: &'static [Field], api: ConfigApi, minor: u32) -> Map<String, Value> {
     let known = fields.iter().filter(|field| field.from <= api && api <= field.until && field.since_minor <= minor);
     known.filter_map(|field| Some((field.name.to_owned(), sample(field, api, minor)?))).collect()
@@ -140,11 +142,11 @@ fn sample(field: &Field, api: ConfigApi, minor: u32) -> Option<Value> {
 
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn a_real_kubeadm_knows_every_field_of_the_schema() {
+fn real_kubeadm_recognises_every_schema_field() {
     let kubeadm = kubeadm();
     let folder = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
-        // Local and external etcd exclude each other.
+        // Local and external etcd are mutually exclusive.
         for etcd in ["local", "external"] {
             let mut inputs = init_for(&kubeadm.version, api);
             inputs.extra.init = everything(super::super::schema::INIT, api, kubeadm.minor).into();
@@ -160,12 +162,12 @@ fn a_real_kubeadm_knows_every_field_of_the_schema() {
     }
 }
 
-/// An unknown field of a component's document is named by kubeadm. Null is taken for any type but
-/// durations: those of the kubelet are what kubeadm prints as `0s`, and kube-proxy has one at its
-/// top.
+/// Relies on kubeadm reporting unknown fields in component documents. Null is valid for every type
+/// except durations. The kubelet's durations are the fields that kubeadm prints as `0s`, and
+/// kube-proxy has one top-level duration.
 #[test]
 #[ignore = "e2e: needs kubeadm"]
-fn a_real_kubeadm_knows_every_field_of_the_kubelet_and_of_kube_proxy() {
+fn real_kubeadm_recognises_all_kubelet_and_proxy_fields() {
     let kubeadm = kubeadm();
     let is_too_new = |name: &str| kubeadm.minor < COMPONENTS_MINOR && ADDED_AFTER_1_34.contains(&name);
     let folder = tempfile::tempdir().unwrap();

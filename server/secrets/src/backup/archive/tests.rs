@@ -23,7 +23,7 @@ fn mk_key() -> SealingPrivateKey {
 }
 
 #[test]
-fn what_was_sealed_is_opened_whatever_its_length() {
+fn archive_round_trips_for_any_chunk_count() {
     let key = mk_key();
     for chunks in 1..4 {
         let (header, sealed) = mk_sealed(&key.public(), chunks);
@@ -39,7 +39,7 @@ fn what_was_sealed_is_opened_whatever_its_length() {
 }
 
 #[test]
-fn nothing_can_be_left_out_added_moved_or_altered() {
+fn missing_reordered_or_modified_chunks_are_detected() {
     let key = mk_key();
     let (header, sealed) = mk_sealed(&key.public(), 3);
     let (_, others) = mk_sealed(&key.public(), 3);
@@ -66,7 +66,7 @@ fn nothing_can_be_left_out_added_moved_or_altered() {
 }
 
 #[test]
-fn another_key_or_header_opens_nothing() {
+fn wrong_key_or_modified_header_fails_decryption() {
     let (key, other) = (mk_key(), mk_key());
     let (header, sealed) = mk_sealed(&key.public(), 1);
     assert!(matches!(open(&other, &header, &sealed), Err(BackupError::Altered { part: 0 })));
@@ -77,14 +77,14 @@ fn another_key_or_header_opens_nothing() {
         let header = text.replacen(from, to, 1);
         assert!(header != text && open(&key, header.as_bytes(), &sealed).is_err(), "{from}");
     }
-    // White space changes no field; the chunks are bound to the bytes all the same.
+    // Whitespace changes no field, but the chunks are bound to the exact header bytes.
     assert!(matches!(open(&key, format!("{text} ").as_bytes(), &sealed), Err(BackupError::Altered { part: 0 })));
     assert!(matches!(Head::of_header(br#"{"format":3}"#), Err(BackupError::Format { found: 3 })));
     assert!(matches!(Head::of_header(b"{}"), Err(BackupError::NotABackup)));
 }
 
 #[test]
-fn contents_that_do_not_fit_together_are_refused() {
+fn inconsistent_contents_are_rejected() {
     let key = DataKey::from_bytes(1, &[7; 32]).unwrap();
     let check = |head: Head, keys: &[DataKey], state: &[u8], says: &str| {
         let plain = plaintext(keys, state, &[]).unwrap();
@@ -104,7 +104,7 @@ fn contents_that_do_not_fit_together_are_refused() {
 }
 
 #[test]
-fn neither_header_nor_debug_shows_a_secret() {
+fn header_and_debug_output_contain_no_secrets() {
     let key = mk_key();
     let archive = mk_archive(&key.public(), 1);
     let seen = format!("{archive:?} {}", String::from_utf8_lossy(archive.header()));

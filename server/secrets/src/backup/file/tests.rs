@@ -25,7 +25,7 @@ fn mk_file(key: &BackupKey, chunks: usize) -> Vec<u8> {
 }
 
 #[test]
-fn a_backup_opens_with_its_key_file_and_with_its_passphrase() {
+fn backup_opens_with_key_file_or_passphrase() {
     for key in [mk_key(1), mk_passphrase("correct horse battery")] {
         let file = BackupFile::parse(mk_file(&key, 2)).unwrap();
         assert_eq!(file.head(), &mk_head());
@@ -34,7 +34,7 @@ fn a_backup_opens_with_its_key_file_and_with_its_passphrase() {
 }
 
 #[test]
-fn the_wrong_key_is_told_from_the_wrong_kind_of_key_and_from_damage() {
+fn wrong_key_and_wrong_key_kind_give_distinct_errors() {
     let file = BackupFile::parse(mk_file(&mk_key(1), 1)).unwrap();
     assert!(matches!(file.open(&mk_key(2)), Err(BackupError::WrongKey)));
     let other = mk_passphrase("correct horse battery");
@@ -44,7 +44,7 @@ fn the_wrong_key_is_told_from_the_wrong_kind_of_key_and_from_damage() {
 }
 
 #[test]
-fn a_file_that_was_cut_anywhere_is_called_cut_off() {
+fn truncation_at_any_offset_is_reported() {
     let bytes = mk_file(&mk_key(1), 2);
     for at in (1..200).chain((200..bytes.len()).step_by(997)).chain(bytes.len() - 40..bytes.len()) {
         let error = BackupFile::parse(bytes[..at].to_vec()).unwrap_err();
@@ -54,7 +54,7 @@ fn a_file_that_was_cut_anywhere_is_called_cut_off() {
 }
 
 #[test]
-fn a_file_with_any_other_byte_is_not_opened() {
+fn corruption_at_any_offset_is_rejected() {
     let (key, bytes) = (mk_key(1), mk_file(&mk_key(1), 2));
     for at in (0..400).chain((400..bytes.len()).step_by(613)).chain(bytes.len() - 40..bytes.len()) {
         let mut damaged = bytes.clone();
@@ -70,9 +70,9 @@ fn a_file_with_any_other_byte_is_not_opened() {
     let _ = key;
 }
 
-/// Somebody who may write the file can mend its checksum; the archive does not open all the same.
+/// An attacker with write access can recompute the checksum, but decryption must still fail.
 #[test]
-fn a_mended_checksum_hides_nothing() {
+fn tampering_is_detected_despite_recomputed_checksum() {
     let (key, bytes) = (mk_key(1), mk_file(&mk_key(1), 2));
     let file = BackupFile::parse(bytes.clone()).unwrap();
     for at in [file.header.start + 40, file.chunks[0].start, file.chunks[1].end - 1, 20, 60] {
@@ -87,7 +87,7 @@ fn a_mended_checksum_hides_nothing() {
 }
 
 #[test]
-fn parts_that_come_out_of_order_or_not_at_all_are_not_kept() {
+fn writer_rejects_missing_or_out_of_order_parts() {
     let key = mk_key(1);
     let mk_writer = || {
         let private = SealingPrivateKey::generate().unwrap();
@@ -108,7 +108,7 @@ fn parts_that_come_out_of_order_or_not_at_all_are_not_kept() {
 }
 
 #[test]
-fn nothing_of_the_contents_can_be_read_in_the_file() {
+fn backup_file_contains_no_plaintext() {
     let bytes = mk_file(&mk_key(1), 2);
     let text = String::from_utf8_lossy(&bytes);
     for word in ["clusters", "enrolment_tokens", "prod", "epochs"] {
@@ -116,10 +116,11 @@ fn nothing_of_the_contents_can_be_read_in_the_file() {
     }
 }
 
-/// A backup of format 4 with the key file of 32 times the byte 1. It must open for ever.
+/// Opens a golden format 4 backup whose key is 32 bytes of 0x01. All future versions must be able
+/// to open it.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]
-fn a_backup_that_was_made_long_ago_still_opens() {
+fn golden_format_4_backup_still_opens() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/backup/file/format-4.muster");
     if std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1") && !path.exists() {
         std::fs::write(&path, mk_file(&mk_key(1), 1)).unwrap();
@@ -131,7 +132,7 @@ fn a_backup_that_was_made_long_ago_still_opens() {
 }
 
 #[test]
-fn a_pre_release_backup_is_refused_with_advice() {
+fn pre_release_backup_is_rejected_with_hint() {
     let old = include_bytes!("format-2.muster").as_slice();
     let with_snapshots = [b"MUSTBKUP\0\0\0\x03".as_slice(), &[0; 8], old].concat();
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -143,7 +144,7 @@ fn a_pre_release_backup_is_refused_with_advice() {
 }
 
 #[test]
-fn snapshots_of_etcd_come_back_from_a_backup_and_damage_to_them_is_noticed() {
+fn etcd_snapshots_round_trip_and_corruption_is_detected() {
     let (key, private, folder) = (mk_key(1), SealingPrivateKey::generate().unwrap(), tempfile::tempdir().unwrap());
     let archive = mk_archive(&private.public(), 1);
     let mut writer = Writer::new(Vec::new(), &key, private).unwrap();

@@ -11,13 +11,13 @@ fn der(text: &str) -> CertificateDer<'static> {
     CertificateDer::from_pem_slice(text.as_bytes()).unwrap()
 }
 
-/// A cluster's files as bytes, as they would lie in a directory.
+/// Returns a cluster's PKI files as `read_dir` would read them from disk.
 fn as_directory(pki: &ClusterPki) -> BTreeMap<String, Vec<u8>> {
     pki.files.iter().map(|(name, file)| ((*name).to_owned(), file.expose().as_bytes().to_vec())).collect()
 }
 
 #[test]
-fn a_cluster_made_ahead_has_exactly_the_files_that_control_planes_share() {
+fn generated_pki_has_exactly_shared_control_plane_files() {
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
     let names: Vec<_> = pki.files.keys().copied().collect();
     let expected = [
@@ -37,13 +37,13 @@ fn a_cluster_made_ahead_has_exactly_the_files_that_control_planes_share() {
     }
 }
 
-/// What a certificate says, but for keys, serial number and dates.
+/// The contents of a certificate, excluding keys, serial number and dates.
 #[derive(Debug, PartialEq)]
 struct Shape {
     subject: String,
     issuer: String,
     has_key_identifier: bool,
-    /// Object identifier, criticality and content.
+    /// The OID, criticality and value of each extension.
     extensions: Vec<(String, bool, Vec<u8>)>,
 }
 
@@ -54,7 +54,7 @@ fn shape(certificate: &CertificateDer<'_>) -> Shape {
         let oid = extension.oid.to_id_string();
         (oid, extension.critical, extension.value.to_vec())
     });
-    // The identifier differs with the key; that there is one does not.
+    // The key identifier depends on the key, so only its presence is compared.
     let (identifiers, mut extensions): (Vec<_>, Vec<_>) = all.partition(|(oid, _, _)| oid == KEY_IDENTIFIER);
     extensions.sort();
     Shape {
@@ -66,7 +66,7 @@ fn shape(certificate: &CertificateDer<'_>) -> Shape {
 }
 
 #[test]
-fn each_authority_says_what_kubeadms_own_says() {
+fn generated_cas_match_kubeadm_certificates() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/ca/kubeadm-ecdsa-p256/pki");
     let golden = read_dir(&golden).unwrap();
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
@@ -84,7 +84,7 @@ fn each_authority_says_what_kubeadms_own_says() {
 }
 
 #[test]
-fn what_was_made_can_be_imported_unchanged() {
+fn generated_pki_imports_unchanged() {
     for algorithm in [KeyAlgorithm::EcdsaP256, KeyAlgorithm::Rsa2048] {
         let pki = ClusterPki::generate(algorithm, NOW_MS).unwrap();
         let imported = import(&as_directory(&pki), NOW_MS).unwrap();
@@ -95,7 +95,7 @@ fn what_was_made_can_be_imported_unchanged() {
 }
 
 #[test]
-fn keys_are_of_the_algorithm_asked_for_and_all_different() {
+fn keys_use_requested_algorithm_and_are_distinct() {
     for (algorithm, oid, bits) in
         [(KeyAlgorithm::Rsa2048, "1.2.840.113549.1.1.1", 2048), (KeyAlgorithm::EcdsaP256, "1.2.840.10045.2.1", 256)]
     {
@@ -117,14 +117,14 @@ fn keys_are_of_the_algorithm_asked_for_and_all_different() {
 }
 
 #[test]
-fn the_pins_are_known_before_any_machine_exists() {
+fn generated_pki_provides_discovery_pin() {
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
     let expected = Pin::of_certificate(&der(pki.files[file::CA_CRT].expose())).unwrap();
     assert_eq!(pki.pins().unwrap(), [expected]);
 }
 
 #[test]
-fn no_key_prints() {
+fn debug_output_redacts_keys() {
     let pki = ClusterPki::generate(KeyAlgorithm::EcdsaP256, NOW_MS).unwrap();
     let shown = format!("{pki:?}");
     assert!(shown.contains("[redacted]") && !shown.contains("PRIVATE"), "{shown}");

@@ -37,14 +37,14 @@ pub(super) fn exactly(
     Ok(element(SEQUENCE, &[&signed_anew, algorithm, &signature]).into())
 }
 
-/// What is in a DER element, after its tag and its length.
+/// Returns the content of a DER element, without its tag and length.
 fn content_of(element: &[u8]) -> Option<&[u8]> {
     let length = *element.get(1)?;
     let more = if length < 0x80 { 0 } else { usize::from(length & 0x7f) };
     element.get(2 + more..)
 }
 
-/// A DER element (X.690, 8.1.3: the shortest form of its length).
+/// Encodes a DER element with the shortest length form (X.690, 8.1.3).
 fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let content = parts.concat();
     let bytes = content.len().to_be_bytes();
@@ -53,7 +53,7 @@ fn element(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     match u8::try_from(content.len()) {
         Ok(short) if short < 0x80 => all.push(short),
         _ => {
-            // At most eight digits.
+            // The length takes at most 8 bytes.
             all.push(0x80 | u8::try_from(digits.len()).unwrap_or(8));
             all.extend(digits);
         }

@@ -20,7 +20,7 @@ fn mk_fleet() -> FleetPki {
     FleetPki::generate(FLEET, NOW_MS).unwrap().pki
 }
 
-/// Parameters of a request that asks for nothing.
+/// Returns CSR parameters without a subject or extensions.
 fn mk_plain() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -37,7 +37,7 @@ fn uri(text: &str) -> SanType {
 }
 
 #[test]
-fn a_server_that_the_fleet_issued_is_believed_by_whoever_knows_the_pin() {
+fn server_certificate_verifies_against_root_pin() {
     let fleet = mk_fleet();
     let names = vec!["muster.example.org".to_owned(), "192.0.2.1".to_owned(), "2001:db8::1".to_owned()];
     let issued = fleet.issue(&LeafTerms::server("1", names), NOW_MS).unwrap();
@@ -51,7 +51,7 @@ fn a_server_that_the_fleet_issued_is_believed_by_whoever_knows_the_pin() {
         (peer.not_before_ms, peer.not_after_ms),
         (issued.certified.not_before_ms, issued.certified.not_after_ms)
     );
-    // The leaf may be both ends of a connection between servers.
+    // The certificate is valid for both ends of a server-to-server connection.
     let admitted = fleet.anchors().unwrap().role_verifier(Role::Server).unwrap().check(&chain[0], at(NOW_MS)).unwrap();
     assert_eq!(admitted, peer);
     muster_trust::server_config(issued.to_tls(), None).unwrap();
@@ -61,7 +61,7 @@ fn a_server_that_the_fleet_issued_is_believed_by_whoever_knows_the_pin() {
 }
 
 #[test]
-fn a_certificate_says_whether_its_server_votes() {
+fn server_certificate_records_voter_status() {
     let fleet = mk_fleet();
     let verifier = fleet.anchors().unwrap().role_verifier(Role::Server).unwrap();
     let votes =
@@ -71,7 +71,7 @@ fn a_certificate_says_whether_its_server_votes() {
 }
 
 #[test]
-fn a_node_gets_a_day_and_only_its_own_listener() {
+fn node_certificate_lasts_one_day_and_is_role_restricted() {
     let fleet = mk_fleet();
     let request = mk_request(&mk_plain()).unwrap();
     let certified = fleet.certify(&request, &LeafTerms::node(NODE), NOW_MS).unwrap();
@@ -90,7 +90,7 @@ fn a_node_gets_a_day_and_only_its_own_listener() {
 }
 
 #[test]
-fn an_operator_gets_a_year_and_only_the_operators_listener() {
+fn user_certificate_lasts_one_year_and_is_role_restricted() {
     let fleet = mk_fleet();
     let issued = fleet.issue(&LeafTerms::operator("admin"), NOW_MS).unwrap();
     let leaf = &issued.certified.chain[0];
@@ -101,7 +101,7 @@ fn an_operator_gets_a_year_and_only_the_operators_listener() {
 }
 
 #[test]
-fn a_request_may_name_its_own_identity() {
+fn csr_may_name_its_own_identity() {
     let fleet = mk_fleet();
     let mut params = mk_plain();
     params.distinguished_name.push(DnType::CommonName, NODE);
@@ -111,7 +111,7 @@ fn a_request_may_name_its_own_identity() {
 }
 
 #[test]
-fn a_request_that_names_somebody_else_is_refused() {
+fn csr_naming_other_identity_is_rejected() {
     let fleet = mk_fleet();
     let refused = |params: &CertificateParams| match fleet.certify(
         &mk_request(params).unwrap(),
@@ -133,7 +133,7 @@ fn a_request_that_names_somebody_else_is_refused() {
 }
 
 #[test]
-fn terms_that_cannot_be_met_are_refused() {
+fn invalid_certificate_parameters_are_rejected() {
     let fleet = mk_fleet();
     let mut terms = LeafTerms::node(NODE);
     terms.names = vec!["api.example".to_owned()];
@@ -149,7 +149,7 @@ fn terms_that_cannot_be_met_are_refused() {
 }
 
 #[test]
-fn an_id_too_long_for_a_common_name_is_certified_without_one() {
+fn long_id_is_issued_without_common_name() {
     let fleet = mk_fleet();
     let id = "n".repeat(65);
     let certified = fleet.issue(&LeafTerms::node(&id), NOW_MS).unwrap().certified;
@@ -161,7 +161,7 @@ fn an_id_too_long_for_a_common_name_is_certified_without_one() {
 }
 
 #[test]
-fn nothing_outlives_its_authority_or_is_issued_outside_its_dates() {
+fn certificates_stay_within_ca_validity_period() {
     let fleet = mk_fleet();
     let (from_ms, until_ms) = fleet.authority(Role::Node).dates_ms();
     let last = fleet.issue(&LeafTerms::node(NODE), until_ms - 60_000).unwrap().certified;
@@ -175,7 +175,7 @@ fn nothing_outlives_its_authority_or_is_issued_outside_its_dates() {
 }
 
 #[test]
-fn the_authorities_live_ten_years_and_bind_each_level() {
+fn cas_last_ten_years_and_constrain_path_length() {
     let fleet = mk_fleet();
     for (der, below) in [
         (fleet.root(), 1),
@@ -194,7 +194,7 @@ fn the_authorities_live_ten_years_and_bind_each_level() {
 }
 
 #[test]
-fn every_certificate_has_its_own_random_serial_number() {
+fn certificates_have_unique_random_serial_numbers() {
     let fleet = mk_fleet();
     let request = mk_request(&mk_plain()).unwrap();
     let mut serials = std::collections::BTreeSet::new();
@@ -221,7 +221,7 @@ fn parts_of(fleet: &FleetPki) -> FleetParts {
 }
 
 #[test]
-fn a_fleet_that_was_stored_issues_as_before_also_under_a_new_id() {
+fn stored_cas_issue_certificates_under_new_fleet_id() {
     let fleet = mk_fleet();
     let restored = FleetPki::from_parts("restored", parts_of(&fleet)).unwrap();
     assert_eq!(restored.anchors().unwrap().pin(), fleet.anchors().unwrap().pin());
@@ -233,7 +233,7 @@ fn a_fleet_that_was_stored_issues_as_before_also_under_a_new_id() {
 }
 
 #[test]
-fn authorities_that_do_not_fit_together_are_refused() {
+fn inconsistent_cas_are_rejected() {
     let (fleet, other) = (mk_fleet(), mk_fleet());
     let mismatch = |parts| match FleetPki::from_parts(FLEET, parts) {
         Err(PkiError::Mismatch { what }) => what,
@@ -256,7 +256,7 @@ fn authorities_that_do_not_fit_together_are_refused() {
 }
 
 #[test]
-fn the_root_key_is_handed_over_once_and_no_key_prints() {
+fn root_key_matches_root_and_debug_redacts_keys() {
     let new = FleetPki::generate(FLEET, NOW_MS).unwrap();
     Authority::from_parts(new.pki.root().clone(), &new.root_key).unwrap();
     let issued = new.pki.issue(&LeafTerms::operator("o"), NOW_MS).unwrap();
@@ -269,7 +269,7 @@ fn the_root_key_is_handed_over_once_and_no_key_prints() {
 }
 
 #[test]
-fn a_restored_fleet_keeps_the_pin_and_believes_nothing_that_the_old_one_issued() {
+fn restored_fleet_keeps_pin_and_rejects_old_certificates() {
     const RESTORED: &str = "0d7c3b1a-0000-4000-8000-000000000002";
     const LATER_MS: u64 = NOW_MS + 400 * 24 * 3600 * 1000;
     let made = FleetPki::generate(FLEET, NOW_MS).unwrap();
@@ -285,7 +285,7 @@ fn a_restored_fleet_keeps_the_pin_and_believes_nothing_that_the_old_one_issued()
         let old = made.pki.issue(&old, LATER_MS).unwrap().certified.chain;
         assert!(anchors.role_verifier(role).unwrap().check(&old[0], at(LATER_MS)).is_err(), "{role}");
     }
-    // Intermediates do not outlive the root, which is certified anew when it is old.
+    // Intermediates do not outlive the root, which is reissued if it is due for renewal.
     let (_, root_until_ms) = root.dates_ms();
     assert_eq!(restored.authority(Role::Node).dates_ms().1, root_until_ms);
     let late = FleetPki::below(&root, RESTORED, root_until_ms + 1000).unwrap();
@@ -294,9 +294,9 @@ fn a_restored_fleet_keeps_the_pin_and_believes_nothing_that_the_old_one_issued()
 }
 
 #[test]
-fn authorities_that_a_wrong_clock_made_or_that_are_old_are_certified_anew_under_their_keys() {
+fn expiring_or_misdated_cas_are_renewed_with_same_keys() {
     const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
-    // By a clock in 1970, by one that is 20 years ahead, and nearly ten years ago.
+    // CAs generated with a clock in 1970, with a clock 20 years ahead, and nearly 10 years ago.
     for made_ms in [3_600_000, NOW_MS + 20 * YEAR_MS, NOW_MS - 9 * YEAR_MS - YEAR_MS / 2] {
         let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, made_ms).unwrap();
         assert!(old.is_due(NOW_MS) && !old.is_due(made_ms));
@@ -305,12 +305,12 @@ fn authorities_that_a_wrong_clock_made_or_that_are_old_are_certified_anew_under_
         let (known, shown) = (old.anchors().unwrap(), new.anchors().unwrap());
         assert_eq!(known.pin(), shown.pin());
 
-        // Whoever knows the old root believes a server of the new one.
+        // A client that trusts the old root accepts a server certificate from the renewed CAs.
         let chain = new.issue(&LeafTerms::server("1", Vec::new()), NOW_MS).unwrap().certified.chain;
         for anchor in [Anchor::Pin(known.pin()), Anchor::Root(known.root().clone())] {
             ServerVerifier::new(anchor).check(&chain[0], &chain[1..], at(NOW_MS)).unwrap();
         }
-        // A listener that knows the one lets in whom the other has certified, either way round.
+        // Old and renewed CA certificates each verify leaf certificates issued by the other.
         let node = |pki: &FleetPki, ms| pki.issue(&LeafTerms::node(NODE), ms).unwrap().certified.chain[0].clone();
         known.role_verifier(Role::Node).unwrap().check(&node(&new, NOW_MS), at(NOW_MS)).unwrap();
         shown.role_verifier(Role::Node).unwrap().check(&node(&old, made_ms), at(made_ms)).unwrap();
@@ -318,7 +318,7 @@ fn authorities_that_a_wrong_clock_made_or_that_are_old_are_certified_anew_under_
 }
 
 #[test]
-fn a_server_of_new_authorities_is_believed_by_either_pin_and_the_old_root_names_the_new_one() {
+fn rotated_server_certificate_verifies_with_old_or_new_pin() {
     let NewFleet { pki: old, root_key } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let Successor { fleet, mut crossing } = old.successor(&root_key, NOW_MS).unwrap();
     crossing.push(old.root().clone());
@@ -334,7 +334,7 @@ fn a_server_of_new_authorities_is_believed_by_either_pin_and_the_old_root_names_
     assert_eq!(successor(old_pin, rest).as_ref(), Some(new.root()));
     assert_eq!(successor(new_pin, rest), None);
 
-    // What was certified before counts as long as the old authorities are named, and not longer.
+    // Old certificates are accepted only while the old CAs are still among the anchors.
     let node = old.issue(&LeafTerms::node("n"), NOW_MS).unwrap().certified.chain;
     let both = new.anchors().unwrap().following(old.anchors().unwrap());
     both.role_verifier(Role::Node).unwrap().check(&node[0], at(NOW_MS)).unwrap();
@@ -344,17 +344,18 @@ fn a_server_of_new_authorities_is_believed_by_either_pin_and_the_old_root_names_
     assert!(new.anchors().unwrap().server_verifier().check(&server[0], &server[1..], at(NOW_MS)).is_err());
 }
 
-/// A removed learner, or whoever has an intermediate's key, can make a root of its own and show the
-/// old one beside it.
+/// A removed learner, or anyone with an intermediate's key, can create a root and present it along
+/// with the old one.
 #[test]
-fn nobody_but_the_old_root_names_a_new_one() {
+fn only_old_root_can_designate_successor_root() {
     let NewFleet { pki: old, root_key: _ } = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let pin = old.anchors().unwrap().pin();
     let thief = FleetPki::generate(FLEET, NOW_MS).unwrap();
     let forged = thief.pki.successor(&thief.root_key, NOW_MS).unwrap();
     let shown = [old.above(Role::Server), forged.crossing, vec![forged.fleet.pki.root().clone()]].concat();
     assert_eq!(successor(pin, &shown), None);
-    // The authority for servers is certified by the old root, and is no successor for that.
+    // The server intermediate is signed by the old root, but that does not make its key a successor
+    // root.
     let own = old.authority(Role::Server);
     let selfmade = Authority::from_parts(own.certificate().clone(), &own.key()).unwrap();
     let selfmade = mk_root(selfmade.copy_key().unwrap(), NOW_MS).unwrap();

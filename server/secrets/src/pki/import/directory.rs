@@ -1,4 +1,4 @@
-//! Reading a PKI directory from disk.
+//! Reads a PKI directory from disk.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -7,15 +7,16 @@ use std::path::Path;
 
 use super::FILE_BYTES_MAX;
 
-/// kubeadm makes 22 files; some are added by hand.
+/// The maximum number of files to read. kubeadm generates 22, and administrators may add more.
 const FILES_MAX: usize = 256;
 
-/// Reads the regular files of `directory` and of its `etcd` directory, by their names relative to
-/// it. Links are followed, other directories are not looked at. A file that is too long is cut one
-/// byte past the limit, so that the import refuses it by name.
+/// Reads the regular files in `directory` and its `etcd` subdirectory, keyed by relative path.
+/// Follows symlinks and ignores other subdirectories. An oversized file is truncated to 1 byte past
+/// the limit, so that the import rejects it by name.
 ///
 /// # Errors
-/// If a directory or file cannot be read (the message names it), or there are more than 256 files.
+/// Returns an error that names the path if a directory or file cannot be read, or if there are more
+/// than 256 files.
 pub fn read_dir(directory: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
     let mut files = BTreeMap::new();
     add(&mut files, directory, "")?;

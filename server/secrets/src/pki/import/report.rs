@@ -1,162 +1,164 @@
-//! What an import tells: what was found, what is missing, what is wrong.
+//! The report and error types of a PKI import.
 
 use muster_trust::Pin;
 
 use crate::pki::cluster::Authority;
 
-/// An authority that expires within this time is marked: ninety days.
+/// The remaining validity below which a CA is reported as expiring soon: 90 days, in milliseconds.
 pub const EXPIRES_SOON_MS: u64 = 90 * 24 * 3600 * 1000;
 
-/// What an operator should know about a PKI that was taken over.
+/// A summary of an imported PKI.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ImportReport {
-    /// The authorities found.
+    /// The CAs that were found.
     pub authorities: Vec<AuthorityReport>,
-    /// Shared files that were not there. Without the service accounts' keys or the front-proxy
-    /// authority no control plane can be added; etcd's authority is missing where etcd is external.
+    /// The shared files that were absent. Control-plane nodes can't be added without the service
+    /// account keys and the front-proxy CA. The etcd CA may be absent if etcd is external.
     pub missing: Vec<&'static str>,
-    /// Files of one machine, which were left alone.
+    /// Per-node files, which were not imported.
     pub machine: Vec<String>,
-    /// Files that kubeadm does not make, which were left alone.
+    /// Files that kubeadm does not generate, which were not imported.
     pub unknown: Vec<String>,
 }
 
-/// One authority.
+/// A summary of one imported CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthorityReport {
-    /// The authority that was read.
+    /// The CA that this report describes.
     pub authority: Authority,
-    /// Its certificates, the signing one first.
+    /// The CA's certificates, with the signing certificate first.
     pub certificates: Vec<CertificateReport>,
-    /// Whether its key was there.
+    /// Whether the CA's private key was included.
     pub key: KeyReport,
 }
 
-/// One certificate of an authority.
+/// A summary of one CA certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateReport {
-    /// Its subject, for people.
+    /// The certificate's subject, formatted for display.
     pub subject: String,
-    /// The pin of its key.
+    /// The pin of the certificate's public key.
     pub pin: Pin,
-    /// Its last moment, milliseconds since 1970.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub not_after_ms: u64,
-    /// Whether that is within [`EXPIRES_SOON_MS`].
+    /// Whether the certificate expires within [`EXPIRES_SOON_MS`].
     pub expires_soon: bool,
 }
 
-/// Where an authority's key is.
+/// Whether a CA's private key was imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyReport {
-    /// In the import.
+    /// The key was imported.
     Present,
-    /// Elsewhere: an external authority. kubeadm then signs nothing and `upload-certs` is refused,
-    /// so control planes must bring their own certificates and somebody else must sign kubelets.
+    /// The key is absent, so the CA is external. kubeadm then signs nothing and refuses
+    /// `upload-certs`. Control-plane nodes need their own certificates, and an external signer must
+    /// issue kubelet certificates.
     External,
 }
 
-/// Everything that is wrong with a PKI; nothing of it was kept.
+/// All problems that made a PKI import fail. No files were imported.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct ImportError {
-    /// File by file, at least one.
+    /// The problems, by file. Never empty.
     pub problems: Vec<FileProblem>,
 }
 
-/// What is wrong with one file.
+/// A problem with one file of an imported PKI.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{file}: {problem}")]
 pub struct FileProblem {
-    /// Its name in the directory.
+    /// The file name, relative to the PKI directory.
     pub file: &'static str,
-    /// What is wrong with the file.
+    /// The reason why the file was rejected.
     pub problem: Problem,
 }
 
-/// What can be wrong with a file. No variant repeats its content.
+/// The reason why a PKI file was rejected. No variant includes the file's content.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Problem {
-    /// Not there.
+    /// A required file is missing.
     #[error(
         "missing, and without it nothing can be joined; is this the directory /etc/kubernetes/pki of a control plane?"
     )]
     Missing,
-    /// Too long.
+    /// The file exceeds the size limit.
     #[error("longer than {bytes_max} bytes")]
     TooLong {
-        /// The limit.
+        /// The limit in bytes.
         bytes_max: usize,
     },
-    /// Too many certificates.
+    /// The bundle has too many certificates.
     #[error("more than {max} certificates")]
     TooManyCertificates {
-        /// The limit.
+        /// The maximum number of certificates.
         max: usize,
     },
-    /// Broken PEM.
+    /// The PEM encoding is malformed.
     #[error("not well-formed PEM; copy the file again, not its text")]
     NotPem,
-    /// PEM without a certificate.
+    /// The file contains no PEM certificate.
     #[error("holds no certificate in PEM; `openssl x509 -inform der` converts a binary one")]
     NoCertificate,
-    /// A certificate that cannot be read.
+    /// A certificate cannot be parsed.
     #[error("holds a certificate that cannot be read")]
     NotACertificate,
-    /// A leaf.
+    /// A certificate in a CA file is not a CA certificate.
     #[error(
         "holds a certificate that is not an authority's (basicConstraints without CA:TRUE); only authorities belong in this file"
     )]
     NotAnAuthority,
-    /// An authority that may not sign certificates.
+    /// A CA certificate lacks the `keyCertSign` key usage.
     #[error("holds a certificate that may not sign others (keyUsage without keyCertSign)")]
     MayNotSign,
-    /// Expired.
+    /// A certificate has expired.
     #[error("holds a certificate that expired {days} days ago; renew it before importing")]
     Expired {
-        /// Whole days since.
+        /// The number of whole days since it expired.
         days: u64,
     },
-    /// Not valid yet.
+    /// A certificate is not valid yet.
     #[error("holds a certificate that becomes valid in {minutes} minutes; check this server's clock")]
     NotYetValid {
-        /// Whole minutes until.
+        /// The number of whole minutes until it becomes valid.
         minutes: u64,
     },
-    /// No private key.
+    /// The file contains no PEM private key.
     #[error("holds no private key in PEM (RSA PRIVATE KEY, EC PRIVATE KEY or PRIVATE KEY)")]
     NotAKey,
-    /// A key under a passphrase.
+    /// The private key is encrypted with a passphrase.
     #[error("is encrypted with a passphrase, which kubeadm cannot read; decrypt it with `openssl pkey`")]
     EncryptedKey,
-    /// A kind of key that cannot be used.
+    /// The key's algorithm or size is unsupported.
     #[error("holds a key that cannot be used: RSA with 2048 to 8192 bits, P-256, P-384 and P-521 can")]
     UnusableKey,
-    /// kubeadm and the API server load RSA and ECDSA keys (client-go's `keyutil`).
+    /// The key is an Ed25519 key. kubeadm and the API server load only RSA and ECDSA keys
+    /// (client-go's `keyutil`).
     #[error(
         "is an Ed25519 key, which kubeadm can't load; without this file workers can be added, control planes can't"
     )]
     Ed25519,
-    /// The key of another certificate.
+    /// The private key does not match the certificate.
     #[error(
         "is not the key of the first certificate in {certificate_file} (take both from one control plane; in a chain, the one that signs comes first)"
     )]
     KeyOfAnother {
-        /// The certificate's file.
+        /// The name of the certificate file.
         certificate_file: &'static str,
     },
-    /// A key alone.
+    /// The private key is present, but its certificate is missing.
     #[error("is there without its certificate {certificate_file}; copy that too")]
     KeyWithoutCertificate {
-        /// The certificate's file.
+        /// The name of the missing certificate file.
         certificate_file: &'static str,
     },
-    /// No public key.
+    /// The file contains no PEM public key.
     #[error("holds no PUBLIC KEY in PEM; make it with `openssl pkey -in sa.key -pubout`")]
     NotAPublicKey,
-    /// The public key of another private key.
+    /// The public key does not match the private key.
     #[error("is not the public half of {key_file} (take both from one control plane)")]
     PublicKeyOfAnother {
-        /// The private key's file.
+        /// The name of the private key file.
         key_file: &'static str,
     },
 }

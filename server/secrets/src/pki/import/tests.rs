@@ -4,7 +4,7 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyUsagePurpose};
 
 use super::*;
 
-/// 2027-01-15, some weeks after the vectors were made.
+/// 2027-01-15, a few weeks after the test vectors were generated.
 const NOW_MS: u64 = 1_800_000_000_000;
 
 fn vectors(path: &str) -> PathBuf {
@@ -19,7 +19,7 @@ fn kubeadm() -> BTreeMap<String, Vec<u8>> {
     read_dir(&vectors("cluster-rsa/pki")).unwrap()
 }
 
-/// A directory with these files alone.
+/// Returns a PKI directory that contains only these files.
 fn only(files: &[(&str, Vec<u8>)]) -> BTreeMap<String, Vec<u8>> {
     files.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.clone())).collect()
 }
@@ -30,7 +30,7 @@ fn problems(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Vec<(&'static str
 }
 
 #[test]
-fn a_pki_of_kubeadm_is_kept_byte_for_byte() {
+fn kubeadm_pki_is_imported_byte_for_byte() {
     for directory in ["cluster-rsa/pki", "ca/kubeadm-ecdsa-p256/pki"] {
         let files = read_dir(&vectors(directory)).unwrap();
         assert_eq!(files.len(), 22);
@@ -50,7 +50,7 @@ fn a_pki_of_kubeadm_is_kept_byte_for_byte() {
 }
 
 #[test]
-fn the_reported_pin_is_the_one_that_openssl_computes() {
+fn reported_pin_matches_openssl() {
     let hashes = String::from_utf8(bytes("ca/HASHES.txt")).unwrap();
     let of = |name: &str| hashes.lines().find(|line| line.ends_with(name)).unwrap().split(' ').next().unwrap();
     for algorithm in ["rsa-2048", "rsa-3072", "rsa-4096", "ecdsa-p256"] {
@@ -65,7 +65,7 @@ fn the_reported_pin_is_the_one_that_openssl_computes() {
 }
 
 #[test]
-fn keys_in_every_form_that_kubeadm_reads_are_accepted() {
+fn all_kubeadm_key_formats_are_accepted() {
     for (certificate, key, label) in [
         ("cluster-rsa/pki/ca.crt", "cluster-rsa/pki/ca.key", "RSA PRIVATE KEY"),
         ("ca/kubeadm-ecdsa-p256/pki/ca.crt", "ca/kubeadm-ecdsa-p256/pki/ca.key", "EC PRIVATE KEY"),
@@ -85,7 +85,7 @@ fn keys_in_every_form_that_kubeadm_reads_are_accepted() {
 }
 
 #[test]
-fn an_ed25519_authority_is_taken_for_workers_only() {
+fn ed25519_ca_is_accepted_only_without_key() {
     let certificate = ("ca.crt", bytes("ca/openssl/req-ed25519.crt"));
     let both = only(&[certificate.clone(), ("ca.key", bytes("ca/openssl/req-ed25519.key"))]);
     assert_eq!(problems(&both, NOW_MS), [("ca.key", Problem::Ed25519)]);
@@ -93,7 +93,7 @@ fn an_ed25519_authority_is_taken_for_workers_only() {
 }
 
 #[test]
-fn an_old_authority_behind_the_new_one_may_have_expired() {
+fn expired_ca_is_allowed_after_first_in_bundle() {
     let authority = |not_after: i32| {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -115,7 +115,7 @@ fn an_old_authority_behind_the_new_one_may_have_expired() {
 }
 
 #[test]
-fn while_the_key_of_service_accounts_is_changed_the_old_one_stays_valid() {
+fn multiple_service_account_public_keys_are_kept() {
     let mut files = kubeadm();
     let mut both = files["sa.pub"].clone();
     both.extend(pem::encode("PUBLIC KEY", &KeyPair::generate().unwrap().subject_public_key_info()).as_bytes());
@@ -124,7 +124,7 @@ fn while_the_key_of_service_accounts_is_changed_the_old_one_stays_valid() {
 }
 
 #[test]
-fn in_a_bundle_the_first_certificate_signs_and_each_has_a_pin() {
+fn bundle_key_must_match_first_certificate() {
     let bundle = bytes("ca/openssl/bundle-intermediate-root.crt");
     let good = only(&[("ca.crt", bundle.clone()), ("ca.key", bytes("ca/openssl/intermediate.key"))]);
     let imported = import(&good, NOW_MS).unwrap();
@@ -135,7 +135,7 @@ fn in_a_bundle_the_first_certificate_signs_and_each_has_a_pin() {
 }
 
 #[test]
-fn an_authority_without_its_key_is_external() {
+fn ca_without_key_is_external() {
     let mut files = kubeadm();
     files.remove("ca.key");
     let imported = import(&files, NOW_MS).unwrap();
@@ -146,14 +146,14 @@ fn an_authority_without_its_key_is_external() {
 }
 
 #[test]
-fn the_authoritys_certificate_alone_is_enough_and_the_rest_is_named_as_missing() {
+fn ca_certificate_alone_imports_and_reports_missing_files() {
     let imported = import(&only(&[("ca.crt", bytes("cluster-rsa/pki/ca.crt"))]), NOW_MS).unwrap();
     let missing = ["front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key", "sa.key", "sa.pub"];
     assert_eq!(imported.report.missing, missing);
 }
 
 #[test]
-fn files_that_kubeadm_does_not_make_are_named_and_left_alone() {
+fn unknown_files_are_reported_and_skipped() {
     let mut files = kubeadm();
     files.insert("ca.srl".to_owned(), b"01".to_vec());
     files.insert("etcd/notes.txt".to_owned(), b"x".to_vec());
@@ -162,7 +162,7 @@ fn files_that_kubeadm_does_not_make_are_named_and_left_alone() {
 }
 
 #[test]
-fn a_lost_public_half_is_made_from_the_key() {
+fn missing_public_key_is_derived_from_private_key() {
     let mut files = kubeadm();
     let public = files.remove("sa.pub").unwrap();
     let imported = import(&files, NOW_MS).unwrap();
@@ -173,7 +173,7 @@ fn a_lost_public_half_is_made_from_the_key() {
 }
 
 #[test]
-fn keys_that_do_not_belong_together_are_refused() {
+fn mismatched_keys_are_rejected() {
     let mut files = kubeadm();
     let etcd = files["etcd/ca.key"].clone();
     files.insert("ca.key".to_owned(), etcd.clone());
@@ -190,7 +190,7 @@ fn keys_that_do_not_belong_together_are_refused() {
 }
 
 #[test]
-fn a_missing_authority_or_a_key_alone_is_refused() {
+fn missing_ca_or_key_without_certificate_is_rejected() {
     assert_eq!(problems(&BTreeMap::new(), NOW_MS), [("ca.crt", Problem::Missing)]);
     let mut files = kubeadm();
     files.remove("etcd/ca.crt");
@@ -199,7 +199,7 @@ fn a_missing_authority_or_a_key_alone_is_refused() {
 }
 
 #[test]
-fn an_expired_authority_is_refused_and_one_about_to_expire_is_marked() {
+fn expired_ca_is_rejected_and_expiring_ca_is_flagged() {
     // Valid until 2027-03-02.
     let renewed = only(&[("ca.crt", bytes("ca/openssl/req-rsa2048-renewed.crt"))]);
     assert!(import(&renewed, NOW_MS).unwrap().report.authorities[0].certificates[0].expires_soon);
@@ -216,7 +216,7 @@ fn mk_certificate(change: fn(&mut CertificateParams)) -> Vec<u8> {
 }
 
 #[test]
-fn a_certificate_that_may_not_sign_is_refused() {
+fn certificate_that_cannot_sign_is_rejected() {
     let leaf = only(&[("ca.crt", bytes("cluster-rsa/pki/apiserver.crt"))]);
     assert_eq!(problems(&leaf, NOW_MS), [("ca.crt", Problem::NotAnAuthority)]);
     let no_sign = mk_certificate(|params| {
@@ -226,14 +226,14 @@ fn a_certificate_that_may_not_sign_is_refused() {
     assert_eq!(problems(&only(&[("ca.crt", no_sign)]), NOW_MS), [("ca.crt", Problem::MayNotSign)]);
     let unrestricted = mk_certificate(|params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
     import(&only(&[("ca.crt", unrestricted.clone())]), NOW_MS).unwrap();
-    // Also as the second of a bundle.
+    // A leaf is also rejected as the second certificate of a bundle.
     let leaf = bytes("cluster-rsa/pki/apiserver.crt");
     let bundle = only(&[("ca.crt", [unrestricted, leaf].concat())]);
     assert_eq!(problems(&bundle, NOW_MS), [("ca.crt", Problem::NotAnAuthority)]);
 }
 
 #[test]
-fn files_that_cannot_be_read_are_named_without_their_content() {
+fn malformed_file_errors_name_file_without_content() {
     let ca = bytes("cluster-rsa/pki/ca.crt");
     let broken = b"-----BEGIN CERTIFICATE-----\ncanary!\n-----END CERTIFICATE-----\n".to_vec();
     let unknown = b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n".to_vec();
@@ -265,7 +265,7 @@ fn files_that_cannot_be_read_are_named_without_their_content() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_read_is_named() {
+fn read_dir_reports_errors_and_enforces_limits() {
     let directory = tempfile::tempdir().unwrap();
     let gone = directory.path().join("gone");
     let error = read_dir(&gone).unwrap_err();

@@ -1,11 +1,11 @@
-//! The fields of a kubeconfig that are looked at; whatever else stands in it is passed over.
+//! The kubeconfig fields that Muster reads. All other fields are ignored.
 
 use serde::{Deserialize, Deserializer, de::IgnoredAny};
 use zeroize::Zeroizing;
 
 use super::KubeconfigError;
 
-/// A kubeconfig.
+/// A deserialized kubeconfig file.
 #[derive(Deserialize)]
 pub(super) struct Document {
     #[serde(rename = "current-context", default)]
@@ -37,7 +37,7 @@ struct NamedCluster {
     cluster: Cluster,
 }
 
-/// An API server and how to verify it.
+/// A kubeconfig `cluster` entry: the API server's address and TLS settings.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Cluster {
@@ -55,7 +55,7 @@ struct NamedUser {
     user: User,
 }
 
-/// Who calls; what is secret is wiped.
+/// A kubeconfig `user` entry. Secret fields are zeroized on drop.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct User {
@@ -95,7 +95,7 @@ impl Document {
         })
     }
 
-    /// The cluster and the user of the current context.
+    /// Returns the cluster and the user of the current context.
     pub(super) fn current(&self) -> Result<(&Cluster, &User), KubeconfigError> {
         let missing = |what: String| KubeconfigError::Missing(what);
         let wanted = self.current_context.as_deref().filter(|name| !name.is_empty());

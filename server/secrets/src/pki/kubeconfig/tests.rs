@@ -13,7 +13,7 @@ fn text(pki: &ClusterPki, name: &str) -> String {
     pki.files.get(name).map(PkiFile::expose).unwrap().to_owned()
 }
 
-/// A user with a certificate of that cluster.
+/// Returns a kubeconfig user entry with a client certificate from the cluster's CA.
 fn certified(pki: &ClusterPki) -> Value {
     let terms = ClientTerms { user: "ann", group: "admins" };
     let identity = issue_for_link(&text(pki, file::CA_CRT), text(pki, file::CA_KEY).as_bytes(), terms, NOW_MS).unwrap();
@@ -54,7 +54,7 @@ fn refusal(tree: &Value) -> String {
 }
 
 #[test]
-fn a_certificate_or_a_token_of_the_current_context_is_taken_and_nothing_else() {
+fn only_current_context_credentials_are_kept() {
     let pki = mk_pki();
     let config = parse(&mk(&pki, certified(&pki))).unwrap();
     assert_eq!(config.server, "192.0.2.11:6443");
@@ -69,14 +69,14 @@ fn a_certificate_or_a_token_of_the_current_context_is_taken_and_nothing_else() {
 }
 
 #[test]
-fn a_kubeconfig_of_kubeadm_is_taken_as_it_is() {
+fn kubeadm_style_yaml_kubeconfig_is_accepted() {
     let pki = mk_pki();
     let yaml = serde_saphyr::to_string(&mk(&pki, certified(&pki))).unwrap();
     assert!(Kubeconfig::parse(&yaml).is_ok());
 }
 
 #[test]
-fn what_a_server_must_not_do_is_refused_by_its_name() {
+fn forbidden_fields_are_rejected_by_name() {
     let pki = mk_pki();
     let of_user: &[(&str, Value)] = &[
         ("exec", json!({ "command": "aws" })),
@@ -115,7 +115,7 @@ fn what_a_server_must_not_do_is_refused_by_its_name() {
 }
 
 #[test]
-fn a_server_is_an_https_address_with_nothing_behind_it() {
+fn server_must_be_https_url_without_path() {
     let pki = mk_pki();
     let with = |server: &str| {
         let mut tree = mk(&pki, certified(&pki));
@@ -133,7 +133,7 @@ fn a_server_is_an_https_address_with_nothing_behind_it() {
 }
 
 #[test]
-fn what_is_missing_or_ambiguous_is_said() {
+fn missing_or_ambiguous_entries_are_reported() {
     let pki = mk_pki();
     let user = certified(&pki);
     let without = |field: &str| {
@@ -162,7 +162,7 @@ fn what_is_missing_or_ambiguous_is_said() {
 }
 
 #[test]
-fn a_key_of_another_certificate_and_what_is_none_are_refused_without_being_repeated() {
+fn invalid_credentials_are_rejected_without_quoting_them() {
     let pki = mk_pki();
     let mut user = certified(&pki);
     user["client-key-data"] = certified(&pki)["client-key-data"].clone();
@@ -184,7 +184,7 @@ fn a_key_of_another_certificate_and_what_is_none_are_refused_without_being_repea
 }
 
 #[test]
-fn a_certificate_that_has_run_out_is_refused_when_it_is_brought_in() {
+fn expired_client_certificate_is_rejected() {
     let pki = mk_pki();
     let config = parse(&mk(&pki, certified(&pki))).unwrap();
     config.check_dates(NOW_MS).unwrap();
@@ -195,7 +195,7 @@ fn a_certificate_that_has_run_out_is_refused_when_it_is_brought_in() {
 }
 
 #[test]
-fn nothing_of_it_can_be_printed() {
+fn debug_output_redacts_credentials() {
     let pki = mk_pki();
     let config = parse(&mk(&pki, json!({ "token": "canary" }))).unwrap();
     assert!(!format!("{config:?}").contains("canary"));
@@ -206,7 +206,7 @@ mod field {
     use super::*;
 
     #[test]
-    fn what_kubectl_prints_without_raw_is_refused_with_the_command_that_prints_all() {
+    fn redacted_kubectl_output_is_rejected_with_raw_hint() {
         let pki = mk_pki();
         let omitted = json!({ "client-certificate-data": "DATA+OMITTED", "client-key-data": "DATA+OMITTED" });
         for user in [omitted, json!({ "token": "REDACTED" })] {

@@ -7,7 +7,7 @@ use super::*;
 
 const NODE: &str = "node-7";
 
-/// Parameters of a request that asks for nothing.
+/// Returns CSR parameters without a subject or extensions.
 fn mk_plain() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -24,7 +24,7 @@ fn uri(text: &str) -> SanType {
 }
 
 #[test]
-fn a_request_that_asks_for_more_is_refused_with_the_reason() {
+fn csr_with_extra_extensions_or_names_is_rejected() {
     let refused = |change: fn(&mut CertificateParams)| {
         let mut params = mk_plain();
         change(&mut params);
@@ -57,7 +57,7 @@ fn a_request_that_asks_for_more_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_request_with_a_foreign_attribute_is_refused() {
+fn csr_with_unknown_attribute_is_rejected() {
     let key = KeyPair::generate().unwrap();
     // A challenge password, RFC 2985: SET { UTF8String "x" }.
     let values = vec![0x31, 0x03, 0x0c, 0x01, b'x'];
@@ -67,7 +67,7 @@ fn a_request_with_a_foreign_attribute_is_refused() {
 }
 
 #[test]
-fn a_request_for_another_kind_of_key_is_refused() {
+fn csr_with_non_p256_key_is_rejected() {
     for algorithm in [&rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ED25519] {
         let key = KeyPair::generate_for(algorithm).unwrap();
         let request = mk_plain().serialize_request(&key).unwrap();
@@ -76,7 +76,7 @@ fn a_request_for_another_kind_of_key_is_refused() {
 }
 
 #[test]
-fn a_request_for_a_key_that_the_requester_does_not_hold_is_refused() {
+fn csr_without_proof_of_possession_is_rejected() {
     let own = KeyPair::generate().unwrap();
     let request = mk_plain().serialize_request(&own).unwrap();
     let other = KeyPair::generate().unwrap();
@@ -88,7 +88,7 @@ fn a_request_for_a_key_that_the_requester_does_not_hold_is_refused() {
 }
 
 #[test]
-fn bytes_that_are_no_request_are_refused() {
+fn malformed_csr_is_rejected() {
     let whole = mk_plain().serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
     for end in 0..whole.len() {
         assert_eq!(CertificateRequest::parse(&whole[..end]).unwrap_err(), RequestError::Unreadable);
@@ -99,7 +99,7 @@ fn bytes_that_are_no_request_are_refused() {
 }
 
 #[test]
-fn a_machine_that_enrols_may_name_nobody() {
+fn enrolment_csr_must_not_contain_names() {
     assert_eq!(mk_request(&mk_plain()).unwrap().check_nameless(), Ok(()));
     let mut named = mk_plain();
     named.distinguished_name.push(DnType::CommonName, NODE);

@@ -12,7 +12,7 @@ fn phrase(text: &str) -> SealKey {
 }
 
 #[test]
-fn a_wrapped_key_comes_back_under_the_same_seal_key() {
+fn data_key_round_trips_through_wrapping() {
     let key = DataKey::generate(5).unwrap();
     let wrapped = key.wrap(&raw(1), &CONTEXT).unwrap();
     let again = DataKey::unwrap(&raw(1), &CONTEXT, 5, &wrapped).unwrap();
@@ -21,7 +21,7 @@ fn a_wrapped_key_comes_back_under_the_same_seal_key() {
 }
 
 #[test]
-fn a_wrong_seal_key_is_told_apart_from_a_damaged_record() {
+fn wrong_seal_key_is_distinguished_from_corruption() {
     let wrapped = DataKey::generate(5).unwrap().wrap(&raw(1), &CONTEXT).unwrap();
     let before = wrapped.clone();
     assert_eq!(DataKey::unwrap(&raw(2), &CONTEXT, 5, &wrapped).unwrap_err(), UnwrapError::WrongKey);
@@ -33,7 +33,7 @@ fn a_wrong_seal_key_is_told_apart_from_a_damaged_record() {
 }
 
 #[test]
-fn a_wrapped_key_opens_for_no_other_fleet_server_or_epoch() {
+fn wrapped_key_is_bound_to_fleet_server_and_epoch() {
     let wrapped = DataKey::generate(5).unwrap().wrap(&raw(1), &CONTEXT).unwrap();
     for (context, epoch) in [
         (WrapContext { fleet: "g", ..CONTEXT }, 5),
@@ -47,7 +47,7 @@ fn a_wrapped_key_opens_for_no_other_fleet_server_or_epoch() {
 }
 
 #[test]
-fn no_byte_of_a_wrapped_key_may_change_or_be_missing() {
+fn modified_or_truncated_wrapped_key_is_rejected() {
     let wrapped = DataKey::generate(5).unwrap().wrap(&raw(1), &CONTEXT).unwrap();
     for i in 0..wrapped.bytes.len() {
         let mut altered = wrapped.clone();
@@ -59,7 +59,7 @@ fn no_byte_of_a_wrapped_key_may_change_or_be_missing() {
 }
 
 #[test]
-fn a_passphrase_opens_what_it_wrapped_and_no_other_does() {
+fn only_same_passphrase_unwraps_data_key() {
     let key = DataKey::generate(1).unwrap();
     let wrapped = key.wrap(&phrase("correct horse battery"), &CONTEXT).unwrap();
     let again = DataKey::unwrap(&phrase("correct horse battery"), &CONTEXT, 1, &wrapped).unwrap();
@@ -73,13 +73,13 @@ fn a_passphrase_opens_what_it_wrapped_and_no_other_does() {
 }
 
 #[test]
-fn all_records_of_one_passphrase_share_a_salt_and_two_servers_do_not() {
+fn salt_is_reused_per_server_and_differs_between_servers() {
     let salt = |wrapped: &WrappedDataKey| wrapped.bytes[6..22].to_vec();
     let seal_key = phrase("correct horse battery");
     let first = DataKey::generate(1).unwrap().wrap(&seal_key, &CONTEXT).unwrap();
     let second = DataKey::generate(2).unwrap().wrap(&seal_key, &CONTEXT).unwrap();
     assert_eq!(salt(&first), salt(&second));
-    // Also after a restart.
+    // The salt is also reused after a restart.
     let seal_key = phrase("correct horse battery");
     DataKey::unwrap(&seal_key, &CONTEXT, 1, &first).unwrap();
     let third = DataKey::generate(3).unwrap().wrap(&seal_key, &CONTEXT).unwrap();
@@ -89,7 +89,7 @@ fn all_records_of_one_passphrase_share_a_salt_and_two_servers_do_not() {
 }
 
 #[test]
-fn a_record_that_asks_for_too_little_or_too_much_work_is_refused() {
+fn out_of_range_pbkdf2_iteration_count_is_rejected() {
     let seal_key = phrase("correct horse battery");
     let wrapped = DataKey::generate(1).unwrap().wrap(&seal_key, &CONTEXT).unwrap();
     assert_eq!(wrapped.bytes[2..6], 600_000_u32.to_be_bytes());
@@ -102,7 +102,7 @@ fn a_record_that_asks_for_too_little_or_too_much_work_is_refused() {
 }
 
 #[test]
-fn a_key_of_a_later_form_is_refused_as_such() {
+fn unknown_wrapping_format_is_rejected() {
     let mut wrapped = DataKey::generate(1).unwrap().wrap(&raw(1), &CONTEXT).unwrap();
     wrapped.bytes[0] = 2;
     assert_eq!(DataKey::unwrap(&raw(1), &CONTEXT, 1, &wrapped).unwrap_err(), UnwrapError::Format);
@@ -111,9 +111,9 @@ fn a_key_of_a_later_form_is_refused_as_such() {
     assert_eq!(DataKey::unwrap(&raw(1), &CONTEXT, 1, &wrapped).unwrap_err(), UnwrapError::Format);
 }
 
-/// Frozen: what version 0.1 wrote must open for ever.
+/// Golden data: all future versions must be able to unwrap keys written by version 0.1.
 #[test]
-fn a_key_that_an_earlier_version_wrapped_still_opens() {
+fn key_wrapped_by_earlier_version_still_unwraps() {
     let by_key = concat!(
         "0100d9be9da4c928ab951314fbf57b75ef26d2a994fd3a77861a14beafce427f01a2334dd2b67cc0",
         "c0677daceb740969f08412df1a18382cd9e548e8169becad20e4aef84276"
@@ -131,7 +131,7 @@ fn a_key_that_an_earlier_version_wrapped_still_opens() {
 }
 
 #[test]
-fn neither_key_prints() {
+fn debug_output_redacts_data_and_seal_keys() {
     let key = DataKey::from_bytes(5, &[177; 32]).unwrap();
     let shown = format!("{key:?} {key:#?} {:?} {:?}", raw(177), phrase("correct horse battery"));
     assert!(shown.contains("[redacted]"));

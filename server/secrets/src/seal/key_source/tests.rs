@@ -8,7 +8,7 @@ use crate::seal::{DataKey, WrapContext};
 
 const PHRASE: &str = "correct horse battery";
 
-/// A directory with one file of this content and mode.
+/// Creates a temporary directory with one file of the given content and mode.
 fn mk_file(content: &[u8], mode: u32) -> (TempDir, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("seal.key");
@@ -26,7 +26,7 @@ fn load(source: &KeySource) -> Result<SealKey, KeySourceError> {
     load_with(source, None, "")
 }
 
-/// Whether two seal keys are the same: one opens what the other wrapped.
+/// Checks whether two seal keys are equal, by unwrapping with one what the other wrapped.
 fn same(a: &SealKey, b: &SealKey) -> bool {
     let context = WrapContext { fleet: "f", server: "1" };
     let wrapped = DataKey::generate(1).unwrap().wrap(a, &context).unwrap();
@@ -34,7 +34,7 @@ fn same(a: &SealKey, b: &SealKey) -> bool {
 }
 
 #[test]
-fn a_key_file_holds_bytes_or_digits() {
+fn key_file_accepts_raw_bytes_or_hex() {
     let digits = "ab".repeat(32);
     let expected = SealKey::from_bytes(&[0xab; 32]).unwrap();
     for content in
@@ -46,7 +46,7 @@ fn a_key_file_holds_bytes_or_digits() {
 }
 
 #[test]
-fn a_key_file_of_another_length_is_refused_without_showing_it() {
+fn malformed_key_file_is_rejected_without_quoting_content() {
     for content in ["", "canary", &"ab".repeat(31), &"ab".repeat(33), &"zz".repeat(32)] {
         let (_directory, path) = mk_file(content.as_bytes(), 0o400);
         let error = load(&KeySource::File(path.clone())).unwrap_err();
@@ -59,7 +59,7 @@ fn a_key_file_of_another_length_is_refused_without_showing_it() {
 }
 
 #[test]
-fn a_key_file_that_others_can_get_at_is_refused_with_the_fix() {
+fn key_file_accessible_to_others_is_rejected_with_hint() {
     for mode in [0o640, 0o604, 0o620, 0o602, 0o610, 0o644, 0o777] {
         let (_directory, path) = mk_file(&[1; 32], mode);
         let phrase = KeySource::Passphrase(PassphraseSource::File(path.clone()));
@@ -76,7 +76,7 @@ fn a_key_file_that_others_can_get_at_is_refused_with_the_fix() {
 }
 
 #[test]
-fn a_missing_file_and_a_directory_are_named() {
+fn missing_file_and_directory_errors_name_path() {
     let directory = tempfile::tempdir().unwrap();
     let gone = directory.path().join("gone");
     let error = load(&KeySource::File(gone.clone())).unwrap_err();
@@ -86,7 +86,7 @@ fn a_missing_file_and_a_directory_are_named() {
 }
 
 #[test]
-fn a_credential_is_a_plain_name_in_the_credentials_directory() {
+fn credential_name_must_be_plain_file_name() {
     let (directory, _) = mk_file(&[0xab; 32], 0o440);
     let credential =
         |name: &str| KeySource::Credential { directory: directory.path().to_owned(), name: name.to_owned() };
@@ -99,7 +99,7 @@ fn a_credential_is_a_plain_name_in_the_credentials_directory() {
 }
 
 #[test]
-fn a_passphrase_is_the_same_from_file_environment_and_input() {
+fn passphrase_gives_same_key_from_file_env_and_stdin() {
     let (_directory, path) = mk_file(format!("{PHRASE}\n").as_bytes(), 0o600);
     let expected = SealKey::from_passphrase(SecretText::from(PHRASE.to_owned())).unwrap();
     let file = KeySource::Passphrase(PassphraseSource::File(path));
@@ -116,7 +116,7 @@ fn a_passphrase_is_the_same_from_file_environment_and_input() {
 }
 
 #[test]
-fn a_short_or_unreadable_passphrase_is_refused_without_showing_it() {
+fn short_or_non_utf8_passphrase_is_rejected_without_quoting_it() {
     let input = KeySource::Passphrase(PassphraseSource::StandardInput);
     let error = load_with(&input, None, "canary\n").unwrap_err();
     let cause = SealKeyError::ShortPassphrase { characters: 6 };
@@ -129,7 +129,7 @@ fn a_short_or_unreadable_passphrase_is_refused_without_showing_it() {
 }
 
 #[test]
-fn a_new_key_file_is_private_and_loads_as_the_key_it_was_made_with() {
+fn new_key_file_is_private_and_loads_same_key() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("seal.key");
     let key = create_key_file(&path).unwrap();
@@ -142,7 +142,7 @@ fn a_new_key_file_is_private_and_loads_as_the_key_it_was_made_with() {
 }
 
 #[test]
-fn a_key_file_is_never_overwritten() {
+fn existing_key_file_is_never_overwritten() {
     let (directory, path) = mk_file(b"what was there", 0o600);
     let error = create_key_file(&path).unwrap_err();
     assert_eq!(error, KeySourceError::Exists { path: path.clone() });

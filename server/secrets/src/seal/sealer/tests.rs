@@ -10,14 +10,14 @@ fn mk_sealer(epochs: &[u32]) -> Sealer {
 }
 
 #[test]
-fn a_sealed_secret_shows_nothing_of_what_it_was() {
+fn ciphertext_contains_no_plaintext() {
     let plain = b"a canary that nobody may read";
     let sealed = mk_sealer(&[1]).seal(&CONTEXT, plain).unwrap();
     assert!(!sealed.bytes.0.windows(8).any(|window| plain.windows(8).any(|part| part == window)));
 }
 
 #[test]
-fn a_sealed_secret_opens_in_its_own_place() {
+fn sealed_secret_opens_with_same_context() {
     let sealer = mk_sealer(&[1]);
     for secret in [b"".as_slice(), b"s", &[7; SECRET_BYTES_MAX]] {
         let sealed = sealer.seal(&CONTEXT, secret).unwrap();
@@ -28,7 +28,7 @@ fn a_sealed_secret_opens_in_its_own_place() {
 }
 
 #[test]
-fn a_sealed_secret_opens_in_no_other_place() {
+fn sealed_secret_does_not_open_with_other_context() {
     let sealer = mk_sealer(&[1]);
     let sealed = sealer.seal(&CONTEXT, b"secret").unwrap();
     for context in [
@@ -38,7 +38,7 @@ fn a_sealed_secret_opens_in_no_other_place() {
         SecretContext { object: "o-2", ..CONTEXT },
         SecretContext { revision: 6, ..CONTEXT },
         SecretContext { revision: 8, ..CONTEXT },
-        // The same bytes, cut elsewhere.
+        // The same concatenated bytes, with different field boundaries.
         SecretContext { cluster: "c-1c", kind: "a.key", ..CONTEXT },
         SecretContext { kind: "ca.keyo", object: "-1", ..CONTEXT },
     ] {
@@ -47,7 +47,7 @@ fn a_sealed_secret_opens_in_no_other_place() {
 }
 
 #[test]
-fn another_fleet_opens_nothing_even_with_the_same_key() {
+fn other_fleet_cannot_open_secret_with_same_key() {
     let key = DataKey::generate(1).unwrap();
     let sealed = Sealer::new(FLEET, [key.clone()]).unwrap().seal(&CONTEXT, b"secret").unwrap();
     let restored = Sealer::new("restored", [key]).unwrap();
@@ -55,14 +55,14 @@ fn another_fleet_opens_nothing_even_with_the_same_key() {
 }
 
 #[test]
-fn a_secret_does_not_open_under_another_epoch_or_format() {
+fn secret_does_not_open_under_other_epoch_or_format() {
     let sealer = mk_sealer(&[1, 2]);
     let sealed = sealer.seal(&CONTEXT, b"secret").unwrap();
     let moved = |epoch, format| Sealed { epoch, format, ..sealed.clone() };
     assert_eq!(sealer.open(&CONTEXT, &moved(1, 1)).unwrap_err(), OpenError::Altered);
     assert_eq!(sealer.open(&CONTEXT, &moved(3, 1)).unwrap_err(), OpenError::Epoch { epoch: 3 });
     assert_eq!(sealer.open(&CONTEXT, &moved(2, 2)).unwrap_err(), OpenError::Format { format: 2 });
-    // Even one key for two epochs keeps them apart, because the epoch is bound as well.
+    // The epoch is in the associated data, so it is enforced even if two epochs have the same key.
     let bytes = sealer.data_key(2).unwrap().key().to_vec();
     let twins = [1, 2].map(|epoch| DataKey::from_bytes(epoch, &bytes).unwrap());
     let twins = Sealer::new(FLEET, twins).unwrap();
@@ -71,14 +71,14 @@ fn a_secret_does_not_open_under_another_epoch_or_format() {
 }
 
 #[test]
-fn a_format_is_bound_and_not_only_checked() {
+fn format_is_included_in_associated_data() {
     let sealer = mk_sealer(&[1]);
     let aad = |format| sealer.associated_data(&CONTEXT, 1, format);
     assert_ne!(aad(1), aad(2));
 }
 
 #[test]
-fn the_newest_epoch_seals_and_all_of_them_open() {
+fn newest_epoch_seals_and_all_epochs_open() {
     let mut sealer = mk_sealer(&[1]);
     let old = sealer.seal(&CONTEXT, b"old").unwrap();
     sealer.add(DataKey::generate(3).unwrap()).unwrap();
@@ -94,7 +94,7 @@ fn the_newest_epoch_seals_and_all_of_them_open() {
 }
 
 #[test]
-fn a_forgotten_epoch_opens_nothing_and_the_current_one_stays() {
+fn old_epoch_can_be_removed_but_current_cannot() {
     let mut sealer = mk_sealer(&[1]);
     let old = sealer.seal(&CONTEXT, b"old").unwrap();
     assert_eq!(sealer.forget(1), Err(SealError::CurrentEpoch { epoch: 1 }));
@@ -104,14 +104,14 @@ fn a_forgotten_epoch_opens_nothing_and_the_current_one_stays() {
 }
 
 #[test]
-fn a_sealer_needs_one_key_for_each_epoch() {
+fn sealer_rejects_empty_or_duplicate_keys() {
     assert_eq!(Sealer::new(FLEET, []).unwrap_err(), SealError::NoDataKey);
     let twice = [DataKey::generate(1).unwrap(), DataKey::generate(1).unwrap()];
     assert_eq!(Sealer::new(FLEET, twice).unwrap_err(), SealError::EpochTaken { epoch: 1 });
 }
 
 #[test]
-fn a_secret_that_is_too_long_is_refused() {
+fn oversized_secret_is_rejected() {
     let sealer = mk_sealer(&[1]);
     let bytes = SECRET_BYTES_MAX + 1;
     assert_eq!(sealer.seal(&CONTEXT, &vec![0; bytes]), Err(SealError::TooLong { bytes }));
@@ -120,15 +120,15 @@ fn a_secret_that_is_too_long_is_refused() {
 }
 
 #[test]
-fn one_secret_sealed_twice_shows_two_ciphertexts() {
+fn sealing_twice_gives_different_ciphertexts() {
     let sealer = mk_sealer(&[1]);
     let seal = || sealer.seal(&CONTEXT, b"secret").unwrap();
     assert_ne!(seal(), seal());
 }
 
-/// Frozen: what version 0.1 wrote must open for ever.
+/// Golden data: all future versions must be able to open secrets written by version 0.1.
 #[test]
-fn a_secret_that_an_earlier_version_sealed_still_opens() {
+fn secret_sealed_by_earlier_version_still_opens() {
     let sealer = Sealer::new(FLEET, [DataKey::from_bytes(1, &[7; 32]).unwrap()]).unwrap();
     let bytes = hex::decode("48a1776a0f46410a45969a39e27d6e2a3a12b2b3316d5b9f76d232a599e21925bc3a").unwrap();
     let sealed = Sealed { epoch: 1, format: 1, bytes: bytes.into() };
@@ -136,14 +136,14 @@ fn a_secret_that_an_earlier_version_sealed_still_opens() {
 }
 
 #[test]
-fn no_key_prints() {
+fn debug_output_redacts_keys() {
     let sealer = mk_sealer(&[1]);
     let list = format!("{:?}", sealer.data_key(1).unwrap().key().as_slice());
     let shown = format!("{sealer:?}");
     assert!(shown.contains("[redacted]") && !shown.contains(&list[1..list.len() - 1]), "{shown}");
 }
 
-/// The fields that are bound, owned.
+/// An owned copy of the fields in the associated data.
 #[derive(Debug, Clone, PartialEq)]
 struct BindingParts {
     fleet: String,
@@ -155,7 +155,7 @@ struct BindingParts {
 }
 
 fn any_place() -> impl Strategy<Value = BindingParts> {
-    // Few letters and short texts, so that cuts and moves between fields collide often.
+    // Use short strings from a small alphabet, so that shifted field boundaries collide often.
     let text = || "[ab]{0,3}";
     (text(), text(), text(), text(), 0..3_u64, 0..3_u32).prop_map(|(fleet, cluster, kind, object, revision, epoch)| {
         BindingParts { fleet, cluster, kind, object, revision, epoch }
@@ -164,8 +164,8 @@ fn any_place() -> impl Strategy<Value = BindingParts> {
 
 proptest! {
     #[test]
-    fn no_bound_field_may_change(sealed_at in any_place(), opened_at in any_place(), secret: Vec<u8>) {
-        // One key for all, so that nothing but the associated data tells places apart.
+    fn changing_any_context_field_fails_decryption(sealed_at in any_place(), opened_at in any_place(), secret: Vec<u8>) {
+        // Use the same key everywhere, so that only the associated data differs.
         let sealer = |place: &BindingParts| {
             let key = DataKey::from_bytes(place.epoch, &[7; 32]).unwrap();
             Sealer::new(&place.fleet, [key]).unwrap()
@@ -185,7 +185,7 @@ proptest! {
     }
 
     #[test]
-    fn no_byte_may_change(secret: Vec<u8>, at: prop::sample::Index, flip in 1..=255_u8) {
+    fn changing_any_ciphertext_byte_fails_decryption(secret: Vec<u8>, at: prop::sample::Index, flip in 1..=255_u8) {
         let sealer = mk_sealer(&[1]);
         let mut sealed = sealer.seal(&CONTEXT, &secret).unwrap();
         let at = at.index(sealed.bytes.0.len());
@@ -194,7 +194,7 @@ proptest! {
     }
 
     #[test]
-    fn bytes_that_were_never_sealed_do_not_open(bytes: Vec<u8>) {
+    fn arbitrary_bytes_fail_decryption(bytes: Vec<u8>) {
         let sealed = Sealed { epoch: 1, format: 1, bytes: bytes.into() };
         prop_assert_eq!(mk_sealer(&[1]).open(&CONTEXT, &sealed).unwrap_err(), OpenError::Altered);
     }

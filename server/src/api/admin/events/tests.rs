@@ -5,7 +5,7 @@ use super::*;
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 
-/// Sequence numbers of all that a reader gets who asks page by page.
+/// Reads all pages and returns the sequence numbers of their events.
 fn read(state: &State, filter: &Filter, mut after: u64) -> Vec<u64> {
     let mut got = Vec::new();
     loop {
@@ -21,7 +21,7 @@ fn read(state: &State, filter: &Filter, mut after: u64) -> Vec<u64> {
 fn mk_busy(nodes: usize) -> State {
     let mut state = mk_state();
     for n in 0..nodes {
-        // An hour for each: events of machines that wait are limited.
+        // Advance 1 hour per node, because events for pending machines are rate-limited.
         state.now_ms += 3_600_000;
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));
     }
@@ -29,7 +29,7 @@ fn mk_busy(nodes: usize) -> State {
 }
 
 #[test]
-fn page_by_page_each_event_comes_once_in_order() {
+fn paging_returns_each_event_once_in_order() {
     let state = mk_busy(400);
     assert!(state.events.len() > PAGE, "{}", state.events.len());
     let all: Vec<u64> = (1..=state.last_event).collect();
@@ -40,7 +40,7 @@ fn page_by_page_each_event_comes_once_in_order() {
 }
 
 #[test]
-fn what_is_no_longer_kept_is_a_gap() {
+fn pruned_events_are_reported_as_gap() {
     let mut state = mk_busy(3);
     let kept = state.events.clone();
     assert!(!Page::of(&state, &Filter::default(), 0).is_gap);
@@ -77,7 +77,7 @@ fn events_are_filtered_by_cluster_node_and_time() {
 }
 
 #[test]
-fn the_events_of_a_node_that_is_gone_are_found_by_its_id() {
+fn events_of_removed_node_are_found_by_id() {
     let mut state = mk_state();
     control_plane(&mut state, A, "cp-1");
     state.nodes.clear();

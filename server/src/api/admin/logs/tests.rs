@@ -14,7 +14,7 @@ fn log(sessions: &Sessions, range: std::ops::Range<usize>) {
 }
 
 #[tokio::test]
-async fn what_is_there_is_sent_and_no_more_if_nobody_follows() {
+async fn log_stream_without_follow_ends_after_stored_lines() {
     let sessions = Sessions::default();
     log(&sessions, 0..200);
     let lines: Vec<_> = mk_stream(&sessions, false).map(Result::unwrap).collect().await;
@@ -23,7 +23,7 @@ async fn what_is_there_is_sent_and_no_more_if_nobody_follows() {
 }
 
 #[tokio::test]
-async fn a_follower_gets_each_line_once_as_it_comes() {
+async fn following_delivers_each_new_line_once() {
     let sessions = Sessions::default();
     log(&sessions, 0..3);
     let mut stream = mk_stream(&sessions, true);
@@ -37,7 +37,7 @@ async fn a_follower_gets_each_line_once_as_it_comes() {
 }
 
 #[tokio::test]
-async fn lines_of_several_servers_come_in_the_order_of_time_and_are_followed_on_each() {
+async fn lines_from_several_servers_are_merged_by_time() {
     let (first, second, node) = (Sessions::default(), Sessions::default(), NodeId::from("n"));
     for at_ms in [1, 4, 5] {
         first.log(&node, "join", vec![format!("first at {at_ms}")], at_ms);

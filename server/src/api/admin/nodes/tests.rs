@@ -28,7 +28,7 @@ fn mk_three() -> State {
 }
 
 #[test]
-fn nodes_are_filtered_by_what_they_are_called_where_they_belong_and_how_far_they_are() {
+fn nodes_are_filtered_by_name_cluster_and_phase() {
     let state = mk_three();
     assert_eq!(taken(&state, "", "", ""), [A, B, C]);
     assert_eq!(taken(&state, "cp-1", "", ""), [A]);
@@ -40,7 +40,7 @@ fn nodes_are_filtered_by_what_they_are_called_where_they_belong_and_how_far_they
 }
 
 #[test]
-fn nodes_are_filtered_by_pool_and_role_also_before_they_are_let_in() {
+fn pool_and_role_filters_include_pending_nodes() {
     let mut state = mk_three();
     let of = |pool: &str, role: &str| ListNodesRequest { pool: pool.into(), role: role.into(), ..Default::default() };
     assert_eq!(all_taken(&state, of("cp", "")), [A]);
@@ -54,7 +54,7 @@ fn nodes_are_filtered_by_pool_and_role_also_before_they_are_let_in() {
 }
 
 #[test]
-fn a_host_name_finds_machines_to_look_at_unless_it_is_the_name_of_a_node() {
+fn hostname_matches_in_lists_unless_node_name_does() {
     let mut state = mk_three();
     for (id, host) in [(A, "h1"), (B, "cp-1"), (C, "h17")] {
         state.nodes.get_mut(&id.into()).unwrap().facts.hostname = host.into();
@@ -64,7 +64,7 @@ fn a_host_name_finds_machines_to_look_at_unless_it_is_the_name_of_a_node() {
 }
 
 #[test]
-fn a_filter_for_a_node_that_is_not_there_yet_takes_it_when_it_comes() {
+fn filter_matches_node_that_appears_later() {
     let mut state = mk_state();
     let asked = ListNodesRequest { node: "cp-1".into(), ..ListNodesRequest::default() };
     let filter = Filter::of(&state, asked, false).unwrap();
@@ -73,7 +73,7 @@ fn a_filter_for_a_node_that_is_not_there_yet_takes_it_when_it_comes() {
 }
 
 #[test]
-fn a_filter_that_cannot_be_is_refused_with_its_field() {
+fn invalid_filter_error_names_field() {
     let state = mk_three();
     let refusal = |node: &str, cluster: &str, phase: i32| {
         let asked = ListNodesRequest { node: node.into(), cluster: cluster.into(), phase, ..Default::default() };

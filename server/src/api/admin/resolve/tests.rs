@@ -13,7 +13,7 @@ fn mk_two() -> State {
 }
 
 #[test]
-fn a_cluster_is_found_by_name_id_and_beginning_of_its_id() {
+fn cluster_resolves_by_name_id_or_id_prefix() {
     let state = mk_two();
     for text in ["prod", CLUSTER, &CLUSTER[..8], ""] {
         assert_eq!(cluster(&state, "cluster", text).unwrap().id, CLUSTER.into(), "{text:?}");
@@ -24,7 +24,7 @@ fn a_cluster_is_found_by_name_id_and_beginning_of_its_id() {
 }
 
 #[test]
-fn an_ambiguous_beginning_of_a_clusters_id_names_the_candidates() {
+fn ambiguous_cluster_prefix_error_lists_candidates() {
     let mut state = mk_two();
     let mut other = state.clusters[&CLUSTER.into()].clone();
     other.id = "11111111-2222-4000-8000-000000000001".into();
@@ -40,7 +40,7 @@ fn an_ambiguous_beginning_of_a_clusters_id_names_the_candidates() {
 }
 
 #[test]
-fn a_node_is_found_by_name_id_and_beginning_of_its_id() {
+fn node_resolves_by_name_id_or_id_prefix() {
     let state = mk_two();
     for text in ["cp-1", A, "6e0f3a51-0"] {
         assert_eq!(node(&state, "node", text).unwrap().id, A.into(), "{text:?}");
@@ -52,7 +52,7 @@ fn a_node_is_found_by_name_id_and_beginning_of_its_id() {
 }
 
 #[test]
-fn a_short_name_never_selects_that_whose_id_begins_like_it() {
+fn short_text_never_matches_as_id_prefix() {
     let mut state = mk_two();
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     for text in ["d", "db01", "db01caf"] {
@@ -69,7 +69,7 @@ fn a_short_name_never_selects_that_whose_id_begins_like_it() {
 }
 
 #[test]
-fn a_prefix_that_another_machine_claims_as_its_host_name_is_ambiguous() {
+fn id_prefix_equal_to_another_hostname_is_ambiguous() {
     let mut state = mk_two();
     pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
     assert!(node(&state, "node", "db01cafe").is_ok());
@@ -79,21 +79,21 @@ fn a_prefix_that_another_machine_claims_as_its_host_name_is_ambiguous() {
 }
 
 #[test]
-fn the_name_that_a_machine_merely_asks_for_does_not_find_it() {
+fn requested_node_name_does_not_resolve() {
     let mut state = mk_two();
     state.nodes.get_mut(&B.into()).unwrap().facts.wanted_node_name = "cp-2".into();
     assert!(find_nodes(&state, "node", "cp-2").unwrap().is_empty());
 }
 
 #[test]
-fn the_whole_id_of_a_node_that_is_gone_is_still_taken() {
+fn full_id_of_removed_node_is_accepted() {
     let gone = "6e0f9999-0000-4000-8000-000000000003";
     assert_eq!(node_id(&mk_two(), "node", gone).unwrap(), gone.into());
     assert!(node_id(&mk_two(), "node", "6e0f9999").is_err());
 }
 
 #[test]
-fn an_error_names_only_so_many_candidates() {
+fn ambiguity_error_limits_listed_candidates() {
     let mut state = mk_state();
     for n in 0..20 {
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));

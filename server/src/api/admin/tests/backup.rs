@@ -1,4 +1,4 @@
-//! What leaves by a backup, to whom, and that the log says so first.
+//! Tests of backup contents, encryption and auditing.
 
 use muster_proto::admin::v1::{ListEventsRequest, TakeBackupRequest, backup_part::Part};
 use muster_secrets::backup::{Contents, Opening};
@@ -27,7 +27,7 @@ async fn take(served: &Served, key: &SealingPrivateKey) -> Contents {
 }
 
 #[tokio::test]
-async fn a_backup_holds_what_was_acknowledged_before_it_and_the_keys_to_it() {
+async fn backup_contains_acknowledged_writes_and_data_keys() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("c1", spec(), false))).await.unwrap();
     let contents = take(&served, &SealingPrivateKey::generate().unwrap()).await;
@@ -43,7 +43,7 @@ async fn a_backup_holds_what_was_acknowledged_before_it_and_the_keys_to_it() {
 }
 
 #[tokio::test]
-async fn the_log_says_who_took_a_backup_before_anything_leaves() {
+async fn backup_is_audited_before_it_is_streamed() {
     let served = Served::start().await;
     let key = SealingPrivateKey::generate().unwrap();
     let contents = take(&served, &key).await;
@@ -54,7 +54,7 @@ async fn the_log_says_who_took_a_backup_before_anything_leaves() {
         .find(|event| event.reason.word() == "BackupReleased")
         .expect("it is in the backup");
     assert!(told.warning && told.message.contains("operator/first") && told.message.contains("server/1"), "{told:?}");
-    // A retry under the same id is sent again and told once.
+    // A retry with the same request id streams the backup again but records no second event.
     take(&served, &key).await;
     let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner();
     assert_eq!(events.items.iter().filter(|event| event.reason().as_str_name() == "BackupReleased").count(), 1);
@@ -62,7 +62,7 @@ async fn the_log_says_who_took_a_backup_before_anything_leaves() {
 }
 
 #[tokio::test]
-async fn a_key_that_nothing_can_be_sealed_to_is_refused_before_the_log_hears_of_it() {
+async fn invalid_public_key_is_rejected_without_backup_event() {
     let served = Served::start().await;
     for bad in [Vec::new(), vec![1; 31]] {
         let request = TakeBackupRequest { request_id: "r".into(), public_key: bad, with_snapshots: true };

@@ -1,4 +1,4 @@
-//! Changes: done once, refused with a reason, and nothing done by a dry run.
+//! Tests of mutating RPCs: idempotency, error reasons and dry runs.
 
 use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{
@@ -15,7 +15,7 @@ const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 const B: &str = "6e0f7777-0000-4000-8000-000000000002";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn applying_makes_a_cluster_changes_what_differs_and_leaves_the_rest() {
+async fn apply_creates_updates_or_leaves_cluster_unchanged() {
     let served = Served::start().await;
     let applied = async |id: &str, spec, dry_run| {
         let answer = served.admin.apply_cluster(served.ask(apply(id, spec, dry_run))).await;
@@ -56,7 +56,7 @@ async fn applying_makes_a_cluster_changes_what_differs_and_leaves_the_rest() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_id_is_done_once_and_another_body_under_it_is_refused() {
+async fn request_id_is_idempotent_and_rejects_different_body() {
     let served = Served::start().await;
     let create = async |spec: ClusterSpec| {
         let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), manifests: None };
@@ -83,7 +83,7 @@ async fn a_request_id_is_done_once_and_another_body_under_it_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_that_is_no_pki_is_refused_and_makes_nothing() {
+async fn import_of_invalid_pki_creates_no_cluster() {
     let served = Served::start().await;
     let pki = vec![PkiFile { name: "ca.crt".into(), content: b"no certificate".to_vec() }];
     let body =
@@ -96,7 +96,7 @@ async fn an_import_that_is_no_pki_is_refused_and_makes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pki_that_is_brought_in_becomes_a_cluster_with_its_pins() {
+async fn imported_pki_creates_cluster_with_ca_pins() {
     let served = Served::start().await;
     let made =
         muster_secrets::pki::ClusterPki::generate(muster_secrets::pki::KeyAlgorithm::EcdsaP256, crate::clock::now_ms())
@@ -118,7 +118,7 @@ async fn a_pki_that_is_brought_in_becomes_a_cluster_with_its_pins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_decides_about_exactly_the_machine_that_was_seen() {
+async fn node_approve_lock_deny_and_remove_lifecycle() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
     served.enrol(A).await;
@@ -162,7 +162,7 @@ async fn an_operator_decides_about_exactly_the_machine_that_was_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tokens_are_made_listed_renewed_and_revoked() {
+async fn tokens_are_created_listed_renewed_and_revoked() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
     let body = CreateTokenRequest {
@@ -200,7 +200,7 @@ async fn tokens_are_made_listed_renewed_and_revoked() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_join_line_that_would_not_work_is_refused_with_what_is_missing() {
+async fn join_command_requires_control_plane() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
     let body = CreateJoinCommandRequest { request_id: "r2".into(), ..CreateJoinCommandRequest::default() };
@@ -211,7 +211,7 @@ async fn a_join_line_that_would_not_work_is_refused_with_what_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_status_is_one_screen() {
+async fn status_reports_servers_nodes_and_certificates() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
     served.enrol(A).await;
@@ -242,7 +242,7 @@ async fn the_status_is_one_screen() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_is_no_operator_is_answered_nothing() {
+async fn rpcs_without_user_certificate_are_unauthenticated() {
     let served = Served::start().await;
     let admin = &served.admin;
     let codes = [
@@ -264,7 +264,7 @@ async fn whoever_is_no_operator_is_answered_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_server_that_does_not_vote_sends_operators_to_one_that_does() {
+async fn non_voter_rejects_mutations_as_unavailable() {
     let served = Served::start().await;
     let home = tempfile::tempdir().unwrap();
     let (learner, consensus) = served.learner(home.path()).await;

@@ -1,4 +1,4 @@
-//! A cluster is deleted once, with all of it, and made anew under its name.
+//! Tests of deleting a cluster and reusing its name.
 
 use muster_proto::admin::v1::{DeleteClusterRequest, ListNodesRequest, admin_service_server::AdminService as _};
 use tonic::Code;
@@ -12,7 +12,7 @@ fn delete(request_id: &str, cluster: &str, force: bool) -> DeleteClusterRequest 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deleted_cluster_is_gone_with_its_nodes_and_its_name_is_free() {
+async fn cluster_deletion_removes_nodes_and_frees_name() {
     let served = Served::start().await;
     let first = served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap().into_inner();
     let first = first.cluster.unwrap().id;
@@ -26,7 +26,7 @@ async fn a_deleted_cluster_is_gone_with_its_nodes_and_its_name_is_free() {
     let refused = served.admin.delete_cluster(served.ask(delete("r3", "", true))).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument, "the only one there is, is not meant by saying nothing");
 
-    // The same request again, as after a lost answer.
+    // Repeat the request, as a client would after a lost response.
     for _ in 0..2 {
         let gone = served.admin.delete_cluster(served.ask(delete("r4", &first, true))).await.unwrap().into_inner();
         assert_eq!(gone.id, first);

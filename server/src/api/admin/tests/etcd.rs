@@ -1,4 +1,4 @@
-//! An operator's word on a member of a cluster's etcd.
+//! Tests of removing a member from a cluster's etcd.
 
 use muster_proto::admin::v1::{
     Cluster, ListEventsRequest, RemoveEtcdMemberRequest, admin_service_server::AdminService as _,
@@ -40,7 +40,7 @@ impl Served {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_voter_is_taken_out_by_an_operator_unless_etcd_would_stop_and_it_is_told() {
+async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
     let served = Served::start().await;
     let made = served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap().into_inner();
     let cluster = made.cluster.unwrap();

@@ -1,4 +1,4 @@
-//! A server with a real log on a real disk, called as an operator.
+//! A test server with a Raft log on disk, and helpers that call it as a user.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -33,7 +33,7 @@ use crate::{
     },
 };
 
-/// Longest wait for what must come at once; a loaded machine takes its time.
+/// The timeout for results that should arrive immediately. Generous, to allow for a loaded machine.
 const SOON: Duration = Duration::from_secs(20);
 
 /// A running server. Stop it at the end of a test.
@@ -58,7 +58,7 @@ impl Served {
         Self { admin: Admin { server }, founded, operator }
     }
 
-    /// Another server of the fleet, one that does not vote: it belongs to no group yet.
+    /// Creates a second, non-voting server that is not yet a member of the Raft group.
     pub(super) async fn learner(&self, home: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
         let consensus =
             muster_consensus::open(muster_consensus::Options::new(home, 2), Arc::new(NoPeers)).await.unwrap();
@@ -70,7 +70,8 @@ impl Served {
         self.founded.stop().await;
     }
 
-    /// The state forgets its first events; this server's disk, at `home`, still has them.
+    /// Prunes the first `count` events from the state and keeps them in the on-disk history at
+    /// `home`.
     pub(super) fn forget_events(&mut self, home: &std::path::Path, count: usize) {
         self.admin.server.history = self.founded.forget_events(home, count);
     }
@@ -79,7 +80,7 @@ impl Served {
         &self.admin.server
     }
 
-    /// A call by an operator.
+    /// Builds a request from the administrator.
     pub(super) fn ask<T>(&self, body: T) -> Request<T> {
         let mut request = Request::new(body);
         let remote = SocketAddr::from(([192, 0, 2, 9], 40_000));
@@ -87,12 +88,12 @@ impl Served {
         request
     }
 
-    /// A call by a new operator who may only look.
+    /// Builds a request from a new user with the read-only `look` role.
     pub(super) async fn ask_as_looker<T>(&self, body: T) -> Request<T> {
         self.ask_as(OperatorRole::Look, body).await
     }
 
-    /// Makes a call by a new operator `ann` of that role.
+    /// Builds a request from a new user `ann` with the given role.
     pub(super) async fn ask_as<T>(&self, role: OperatorRole, body: T) -> Request<T> {
         let identity = self.server().keys().unwrap().pki.issue(&LeafTerms::operator("ann"), now_ms()).unwrap();
         let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
@@ -103,19 +104,19 @@ impl Served {
         request
     }
 
-    /// A machine that shows itself without a token.
+    /// Enrols a machine without a token, which leaves it pending approval.
     pub(super) async fn enrol(&self, id: &str) -> NodeId {
         self.server().ledger.propose(mk_enrol(id, None)).await.unwrap().node
     }
 
-    /// Approves a machine that waits, as a control plane of `prod`.
+    /// Approves a pending machine as a control-plane node of `prod`.
     pub(super) async fn approve(&self, id: &str, name: &str) {
         let body = ListNodesRequest { node: id.into(), ..ListNodesRequest::default() };
         let seen = self.admin.list_nodes(self.ask(body)).await.unwrap().into_inner().items.remove(0);
         self.admin.approve_node(self.ask(approval(&format!("approve {name}"), &seen, name))).await.unwrap();
     }
 
-    /// Its agent attaches here, by the stream with that number.
+    /// Records that the node's agent connected to this server with the given stream number.
     pub(super) async fn attach(&self, id: &str, stream: u64) -> Attachment {
         let at = Attachment { server: 1, start: 1, stream };
         let hello = mk_hello(&id.into(), Facts { uuid: id.into(), ..Facts::default() }, Some(at));
@@ -124,7 +125,7 @@ impl Served {
     }
 }
 
-/// `prod` with keys that are made quickly.
+/// Returns the spec of cluster `prod`, with a key algorithm that generates keys quickly.
 pub(super) fn spec() -> ClusterSpec {
     mk_spec()
 }
@@ -137,7 +138,7 @@ pub(super) fn node_request(request_id: &str, node: &str) -> NodeRequest {
     NodeRequest { request_id: request_id.into(), node: node.into(), reason: "a test".into(), force: false }
 }
 
-/// An approval of what was shown.
+/// Builds a request that approves the node as it was listed in `seen`.
 pub(super) fn approval(request_id: &str, seen: &Node, name: &str) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id.into(),
@@ -150,12 +151,12 @@ pub(super) fn approval(request_id: &str, seen: &Node, name: &str) -> ApproveNode
     }
 }
 
-/// The next item of a stream that must come soon; `None` at its end.
+/// Returns the next item of a stream, or `None` at its end. Panics on timeout.
 pub(super) async fn next<T>(stream: &mut Streamed<T>) -> Option<Result<T, Status>> {
     tokio::time::timeout(SOON, stream.next()).await.expect("nothing came")
 }
 
-/// The closed word of a refusal.
+/// Returns the reason code from the metadata of an error status.
 pub(super) fn word(status: &Status) -> &str {
     let reason = status.metadata().get(crate::api::status::REASON);
     reason.and_then(|reason| reason.to_str().ok()).unwrap_or_default()

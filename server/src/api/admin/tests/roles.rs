@@ -1,4 +1,4 @@
-//! Limits on operators who are not administrators.
+//! Tests of the restrictions on non-administrator roles.
 
 use muster_proto::admin::v1::{
     IssueClusterCertificateRequest, RenewOperatorRequest, admin_service_server::AdminService as _,
@@ -9,13 +9,13 @@ use tonic::{Code, Request};
 use super::harness::{Served, apply, node_request, spec, word};
 use crate::operations::audit_rate::BURST;
 
-/// Makes another call by the caller of `first`.
+/// Builds another request from the same caller as `first`.
 fn again<T>(first: &Request<()>, body: T) -> Request<T> {
     Request::from_parts(first.metadata().clone(), first.extensions().clone(), body)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_an_administrator_locks_a_control_plane() {
+async fn only_administrator_can_lock_control_plane() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
     let (plane, other) = ("6e0f3a51-0000-4000-8000-000000000001", "6e0f7777-0000-4000-8000-000000000002");

@@ -1,11 +1,12 @@
-//! No view of anything holds a secret, sealed or hashed.
+//! Checks that no API response contains a secret, even in sealed or hashed form.
 
 use muster_proto::admin::v1 as wire_v1;
 use muster_state::fixture::{CANARIES, NOW_MS, canaries_in, control_plane, mk_state, pending, worker};
 
 use crate::api::{admin::overview, wire};
 
-/// A message in every form in which it leaves: on the wire, as JSON, in a log.
+/// Concatenates every encoding in which a message can leave the server: protobuf, JSON and debug
+/// output.
 fn forms<T: prost::Message + serde::Serialize + std::fmt::Debug>(view: &T) -> Vec<u8> {
     let mut all = view.encode_to_vec();
     all.extend(serde_json::to_vec(view).unwrap());
@@ -14,7 +15,7 @@ fn forms<T: prost::Message + serde::Serialize + std::fmt::Debug>(view: &T) -> Ve
 }
 
 #[test]
-fn the_canaries_are_in_the_state_and_would_be_found() {
+fn canary_secrets_are_present_and_detectable() {
     let stored = serde_json::to_vec(&mk_state()).unwrap();
     assert_eq!(canaries_in(&stored).len(), CANARIES.len(), "{:?}", canaries_in(&stored));
     for canary in CANARIES {
@@ -26,7 +27,7 @@ fn the_canaries_are_in_the_state_and_would_be_found() {
 }
 
 #[test]
-fn no_view_of_a_state_full_of_secrets_shows_one() {
+fn rendered_views_contain_no_secrets() {
     let mut state = mk_state();
     let first = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000001", "cp-1");
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");

@@ -1,4 +1,4 @@
-//! Muster's own servers, as an operator asks for them.
+//! Tests of the RPCs that manage Muster's own servers.
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, ListServersRequest, ListTokensRequest, RemoveServerRequest,
@@ -17,7 +17,8 @@ use super::harness::{Served, word};
 
 const KEY: [u8; 32] = [2; 32];
 
-/// Server 1 has registered, server 2 has asked with a token that an operator made.
+/// Starts a fleet in which server 1 is registered and server 2 has requested to join with a server
+/// token.
 async fn served() -> Served {
     let served = Served::start().await;
     let founder = RecordServer {
@@ -62,7 +63,7 @@ async fn list(served: &Served, request: ListServersRequest) -> ServerList {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_asks_is_listed_approved_and_promoted() {
+async fn pending_server_is_listed_approved_and_promoted() {
     let served = served().await;
     let all = list(&served, ListServersRequest::default()).await;
     let states: Vec<&str> = all.items.iter().map(|server| server.state().as_str_name()).collect();
@@ -91,7 +92,7 @@ async fn a_server_that_asks_is_listed_approved_and_promoted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_server_is_found_by_its_id_and_a_stale_answer_says_so() {
+async fn server_lookup_by_id_marks_stale_reads() {
     let served = served().await;
     let one = list(&served, ListServersRequest { server: 2, stale: true, removed: false }).await;
     assert_eq!((one.items.len(), one.items[0].id, one.stale), (1, 2, true));
@@ -102,7 +103,7 @@ async fn one_server_is_found_by_its_id_and_a_stale_answer_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_asks_can_be_refused_and_the_last_voter_stays() {
+async fn pending_server_is_removable_but_last_voter_is_not() {
     let served = served().await;
     let remove = |request_id: &str, server: u64, force: bool| RemoveServerRequest {
         request_id: request_id.into(),
@@ -126,7 +127,7 @@ async fn a_server_that_asks_can_be_refused_and_the_last_voter_stays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leadership_stays_where_nobody_else_can_lead_and_a_snapshot_holds_all() {
+async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
     let served = served().await;
     let transfer = |request_id: &str, from: u64, server: u64| TransferLeaderRequest {
         request_id: request_id.into(),
@@ -150,7 +151,7 @@ async fn leadership_stays_where_nobody_else_can_lead_and_a_snapshot_holds_all() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn server_tokens_are_listed_and_revoked_like_others() {
+async fn server_tokens_are_listed_and_revoked() {
     let served = served().await;
     served.admin.create_server_token(served.ask(create_token("r1", "wxyz5678"))).await.unwrap();
     let tokens = served.admin.list_tokens(served.ask(ListTokensRequest::default())).await.unwrap().into_inner().items;

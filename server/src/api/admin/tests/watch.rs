@@ -1,4 +1,4 @@
-//! The watch: a list with an end, what changes, what goes, and going on after a break.
+//! Tests of the `Watch` RPC: the initial list, updates, removals and resuming after a disconnect.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
 const B: &str = "6e0f7777-0000-4000-8000-000000000002";
 const C: &str = "7e0f7777-0000-4000-8000-000000000003";
 
-/// Heartbeats after which something that must come at once has not come.
+/// The number of heartbeats to wait for an expected change before failing.
 const HEARTBEATS_MAX: usize = 10;
 
 struct Watcher {
@@ -36,7 +36,7 @@ impl Watcher {
         Self { stream: served.admin.watch(served.ask(request)).await.unwrap().into_inner(), revision: String::new() }
     }
 
-    /// All up to the next `Synced`.
+    /// Reads all changes up to the next `Synced`.
     async fn round(&mut self) -> Vec<Change> {
         let mut changes = Vec::new();
         loop {
@@ -50,7 +50,7 @@ impl Watcher {
         }
     }
 
-    /// The next round that is no mere heartbeat.
+    /// Returns the next round that has changes, skipping heartbeats.
     async fn news(&mut self) -> Vec<Change> {
         for _ in 0..HEARTBEATS_MAX {
             let changes = self.round().await;
@@ -95,7 +95,7 @@ async fn deny(served: &Served, node: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn the_list_has_all_kinds_as_their_calls_show_them_and_an_end_and_then_only_heartbeats_come() {
+async fn watch_lists_all_kinds_then_sends_only_heartbeats() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
     served.enrol(A).await;
@@ -113,7 +113,7 @@ async fn the_list_has_all_kinds_as_their_calls_show_them_and_an_end_and_then_onl
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_are_shown_as_they_are_and_then_each_that_changes_or_goes() {
+async fn watch_reports_node_updates_and_removal() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
     let mut watcher = Watcher::open(&served, of(&[Kind::Node], "")).await;
@@ -124,13 +124,14 @@ async fn nodes_are_shown_as_they_are_and_then_each_that_changes_or_goes() {
     assert_eq!(watcher.node().await, (A.into(), Phase::Approved, false));
     let first = served.attach(A, 1).await;
     assert!(watcher.node().await.2);
-    // The end of a stream counts only if there is no newer one; what changes no view is not sent.
+    // The end of a stream is ignored if a newer stream exists, and a change that alters no view is
+    // not sent.
     let detach =
         |stream| served.server().ledger.propose(RecordDetached { node: A.into(), stream, how: StreamEnd::Closed });
     let second = served.attach(A, 2).await;
     detach(first).await.unwrap();
     served.admin.lock_node(served.ask(node_request("r1", A))).await.unwrap();
-    // The second stream may have come in a later second, which shows.
+    // The second stream may have a later timestamp, which causes an extra update.
     let mut node = watcher.node().await;
     if node.1 != Phase::Locked {
         assert!(node.2);
@@ -145,7 +146,7 @@ async fn nodes_are_shown_as_they_are_and_then_each_that_changes_or_goes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_leaves_the_filter_is_removed_and_one_outside_of_it_is_never_named() {
+async fn watch_removes_node_leaving_filter_and_ignores_others() {
     let served = Served::start().await;
     served.enrol(A).await;
     served.enrol(B).await;
@@ -161,7 +162,7 @@ async fn a_node_that_leaves_the_filter_is_removed_and_one_outside_of_it_is_never
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not() {
+async fn resumed_watch_sends_only_changes_and_removals() {
     let served = Served::start().await;
     let applied = served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap().into_inner();
     let cluster = applied.cluster.unwrap().id;
@@ -173,7 +174,7 @@ async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not()
     let kinds = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit];
     let mut watcher = Watcher::open(&served, of(&kinds, "")).await;
     let list = words(&watcher.round().await);
-    // A heartbeat later the journal has caught up with the state.
+    // After one heartbeat, the journal has caught up with the state.
     watcher.round().await;
 
     served.admin.remove_node(served.ask(node_request("r1", B))).await.unwrap();
@@ -183,7 +184,8 @@ async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not()
     let delete = DeleteClusterRequest { request_id: "r3".into(), cluster: cluster.clone(), ..Default::default() };
     served.admin.delete_cluster(served.ask(delete)).await.unwrap();
     let mut watcher = Watcher::open(&served, of(&kinds, &watcher.revision)).await;
-    // All but A has gone: the cluster took its permits and its first bootstrap token with it.
+    // Everything except A is gone: deleting the cluster also deleted its permits and its first
+    // bootstrap token.
     let gone = list[1..].iter().filter(|put| !put.ends_with(A)).map(|put| put.replacen("put", "removed", 1));
     let expected: BTreeSet<_> = gone.chain([format!("put Node {C}")]).collect();
     assert_eq!(expected.len(), 8, "{expected:?}");
@@ -196,7 +198,7 @@ async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_revision_that_is_not_known_is_told_so_and_gets_the_list_anew() {
+async fn unknown_revision_resets_watch_and_relists() {
     let served = Served::start().await;
     served.enrol(A).await;
     let mut watcher = Watcher::open(&served, of(&[Kind::Node], "1-1")).await;
@@ -209,7 +211,7 @@ async fn a_revision_that_is_not_known_is_told_so_and_gets_the_list_anew() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_token_is_seen_to_run_out_though_no_command_says_so() {
+async fn watch_reports_token_expiry_without_state_change() {
     let served = Served::start().await;
     let mut watcher = Watcher::open(&served, of(&[Kind::Token], "")).await;
     watcher.round().await;
@@ -219,7 +221,7 @@ async fn a_token_is_seen_to_run_out_though_no_command_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_does_not_administer_is_shown_no_command_that_takes_an_administrator() {
+async fn watch_hides_admin_commands_from_non_administrators() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
     served.enrol(A).await;

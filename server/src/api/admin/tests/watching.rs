@@ -1,4 +1,4 @@
-//! Streams: nothing left out, nothing twice, and an end.
+//! Tests of the event and log streams: ordering, resumption and termination.
 
 use muster_proto::admin::v1::{
     Event, FollowLogsRequest, ListEventsRequest, WatchRequest, admin_service_server::AdminService as _,
@@ -18,7 +18,7 @@ async fn watch_events(served: &Served, after: u64) -> Streamed<Event> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn events_come_once_in_order_and_a_watch_resumes_after_the_last() {
+async fn event_watch_delivers_in_order_and_resumes() {
     let served = Served::start().await;
     let mut stream = watch_events(&served, 0).await;
     let writer = async {
@@ -37,7 +37,7 @@ async fn events_come_once_in_order_and_a_watch_resumes_after_the_last() {
         for sequence in 1..=150 {
             assert_eq!(next(&mut stream).await.unwrap().unwrap().sequence, sequence);
         }
-        // Broken off in the middle, and taken up again.
+        // Disconnect midway, then resume.
         drop(stream);
         let mut stream = watch_events(&served, 150).await;
         for sequence in 151..=300 {
@@ -53,13 +53,13 @@ async fn events_come_once_in_order_and_a_watch_resumes_after_the_last() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_too_slow_for_what_is_kept_is_told_so() {
+async fn slow_event_watcher_gets_data_loss_error() {
     let served = Served::start().await;
     let mut stream = watch_events(&served, 0).await;
     let first = next(&mut stream).await.unwrap().unwrap().sequence;
     served.enrol(A).await;
     let kept = muster_state::limits::EVENTS_MAX as u64;
-    // More than is kept and than waits for a reader, while nobody reads.
+    // While nobody reads, create more events than the state and the stream's queue can hold.
     while served.server().ledger.read(|state| state.last_event) < kept + 1000 {
         let mut locks = JoinSet::new();
         for n in 0..1000 {
@@ -91,7 +91,7 @@ async fn a_reader_too_slow_for_what_is_kept_is_told_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn all_streams_end_when_the_server_stops() {
+async fn all_streams_end_when_server_stops() {
     let served = Served::start().await;
     served.enrol(A).await;
     let admin = &served.admin;
@@ -107,7 +107,7 @@ async fn all_streams_end_when_the_server_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_lines_of_a_node_that_is_not_there_are_refused() {
+async fn logs_of_unknown_node_return_not_found() {
     let served = Served::start().await;
     let follow = FollowLogsRequest { node: A.into(), no_follow: true };
     let refused = served.admin.follow_logs(served.ask(follow)).await.err().unwrap();
@@ -116,7 +116,7 @@ async fn the_lines_of_a_node_that_is_not_there_are_refused() {
 }
 
 #[tokio::test]
-async fn events_since_a_time_come_from_the_servers_disk_once_the_state_has_forgotten_them() {
+async fn events_since_timestamp_include_on_disk_history() {
     let (mut served, home) = (Served::start().await, tempfile::tempdir().unwrap());
     for number in 0..3 {
         served.enrol(&format!("6e0f3a51-0000-4000-8000-00000000000{number}")).await;

@@ -1,5 +1,5 @@
-//! What one watch shows: which things there are of each kind, and how each looks. They are rendered
-//! by the same functions as for the calls that list them.
+//! Selects and renders the objects of one watch, using the same rendering functions as the list
+//! RPCs.
 
 use std::collections::BTreeSet;
 
@@ -14,14 +14,14 @@ use crate::{
     operations::{OperationError, Server},
 };
 
-/// The group of servers as it was seen last, and whether no majority has confirmed the state here.
+/// The last observed Raft status, and whether it is stale because no quorum confirmed it.
 pub(super) type Group = (Status, bool);
 
-/// What was asked for, and by whom.
+/// The kinds and filters of a watch request, and the caller's role.
 pub(super) struct Scope {
     pub(super) server: Server,
     pub(super) kinds: BTreeSet<Kind>,
-    /// Id and name of the only cluster.
+    /// The id and name of the cluster to which the watch is restricted.
     cluster: Option<(ClusterId, String)>,
     nodes: nodes::Filter,
     role: OperatorRole,
@@ -44,7 +44,8 @@ impl Scope {
         })
     }
 
-    /// The things that a change of the state names. All that can be removed is named when it is.
+    /// Returns the watched objects that a state change refers to. Every removal of an object
+    /// produces such a change.
     pub(super) fn named_by(&self, change: &Change) -> Vec<(Kind, String)> {
         let mut named = match change {
             Change::Node(id) => vec![(Kind::Node, id.to_string())],
@@ -63,7 +64,8 @@ impl Scope {
         self.cluster.as_ref().is_none_or(|(only, _)| only == id)
     }
 
-    /// The things of a kind that may change though no change names them, or else `all` of them.
+    /// Returns the ids of the objects of `kind` whose view can change without a journal entry, or
+    /// all ids if `all` is set.
     pub(super) fn ids(&self, kind: Kind, (seen, _): &Group, all: bool) -> Vec<String> {
         self.server.ledger.read(|state| {
             let clusters = state.clusters.keys().filter(|id| self.shows(id));
@@ -83,8 +85,8 @@ impl Scope {
         })
     }
 
-    /// One thing as it is now; `None` if it is gone or not asked for. Each is one short read,
-    /// because readers block the state machine.
+    /// Renders one object, or returns `None` if it no longer exists or is filtered out. Each object
+    /// uses its own short read, because reads block the state machine.
     pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
         let (server, ledger) = (&self.server, &self.server.ledger);
         match kind {
@@ -114,7 +116,7 @@ fn texts(ids: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
     ids.into_iter().map(|id| id.to_string()).collect()
 }
 
-/// The ids of a cluster's permits.
+/// Returns the ids of a cluster's permits.
 fn permits(cluster: &ClusterId) -> impl Iterator<Item = String> {
     permit::KINDS.into_iter().map(move |kind| format!("{cluster}/{kind}"))
 }
@@ -125,8 +127,8 @@ fn permit(state: &State, id: &str) -> Option<Item> {
     Some(Item::Permit(permit::render(state, state.clusters.get(&ClusterId::from(cluster))?, kind)))
 }
 
-/// A digest that changes when a thing must be sent again. Clocks and log positions are left out:
-/// they change all the time.
+/// Computes a digest that changes when an object must be sent again. Clocks and log positions are
+/// excluded because they change constantly.
 pub(super) fn digest(item: &Item) -> [u8; 32] {
     let steady =
         |server: &mut ServerView| (server.index, server.silence_ms, server.clock_offset_ms) = (None, None, None);

@@ -1,5 +1,5 @@
-//! Uses agents as witnesses: their log positions reveal a rollback of the servers' data, and their
-//! clocks a jump of the servers' clock.
+//! Detects server faults from agent data: an agent's log position reveals a rollback of the
+//! servers' data, and its clock reveals a jump of the servers' clock.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -9,10 +9,10 @@ use tonic::Status;
 use super::{NodeStream, ToAgent, last_hello};
 use crate::{api::status, operations::log_position};
 
-/// How long a server that is behind an agent's position may take to catch up.
+/// How long this server may take to catch up with a log position that an agent presents.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-/// The smallest change of a clock offset that is recorded, in milliseconds. The state compares
-/// offsets in whole minutes, rounded towards zero, so it could ignore a smaller one.
+/// The smallest change in clock offset that is recorded, in milliseconds. The state compares
+/// offsets in whole minutes, rounded towards zero, so it might ignore a smaller change.
 const OFFSET_STEP_MS: u64 = 120_000;
 
 /// Sends the agent this server's log position if it has changed.
@@ -27,8 +27,10 @@ pub(super) async fn send_position(stream: &NodeStream) -> Result<(), Status> {
     }
 }
 
-/// Records a rollback if the log lacks the position in an agent's hello. Call it before the agent
-/// gets an instruction. A position that can't be opened proves nothing.
+/// Records a rollback if the Raft log lacks the position in an agent's hello. A position that
+/// cannot be unsealed is ignored.
+///
+/// Must be called before the agent receives an instruction.
 pub(super) async fn check_position(stream: &NodeStream, shown: &[u8]) -> Result<(), Status> {
     let (server, node) = (&stream.server, &stream.node.id);
     let Some((position, issued_ms)) = log_position::open(server, node, shown) else { return Ok(()) };

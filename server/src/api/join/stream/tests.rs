@@ -5,8 +5,8 @@ fn size_of_result<A, B, C, D, R>(_: fn(A, B, C, D) -> R) -> usize {
 }
 
 #[test]
-fn a_stream_that_waits_holds_no_room_for_messages_or_commands() {
+fn idle_stream_future_stays_within_size_budget() {
     let bytes = size_of_result(run);
-    // With what tokio adds, the task then fits into a block of 1 KiB.
+    // With Tokio's overhead, the task then fits in a 1 KiB allocation.
     assert!(bytes <= 896, "each attached agent costs {bytes} bytes here: box what has grown");
 }

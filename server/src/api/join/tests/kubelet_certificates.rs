@@ -1,4 +1,4 @@
-//! Kubelet client certificates.
+//! Tests of issuing kubelet client certificates.
 
 use muster_state::{
     ClusterId, TokenId,
@@ -32,7 +32,7 @@ async fn approve(
     node
 }
 
-/// Starts the join of the worker w1. The control plane reports this signing duration.
+/// Starts the join of worker `w1`, in a cluster whose control plane reports `signing_duration`.
 async fn joining(server: &Server, machine: &Machine, signing_duration: &str) -> NodeId {
     let ledger = &server.ledger;
     let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
@@ -56,7 +56,7 @@ async fn joining(server: &Server, machine: &Machine, signing_duration: &str) -> 
     node
 }
 
-/// Returns a request that asks for another node's name.
+/// Builds a request whose CSR has another node's name.
 fn request(server: &Server, node: &NodeId) -> KubeletCertificateAsk {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(rcgen::DnType::CommonName, "system:node:cp1");
@@ -70,7 +70,7 @@ fn audited(server: &Server) -> usize {
 }
 
 #[tokio::test]
-async fn the_certificate_has_the_nodes_name_and_no_longer_a_lifetime_than_the_clusters_signer_gives() {
+async fn kubelet_certificate_has_node_name_and_capped_lifetime() {
     for (flag, hours) in [("", 365 * 24), ("2h", 2), ("87600h", 365 * 24)] {
         let (founded, machine) = (fleet_with_a_token().await, Machine::new());
         let server = &founded.server;
@@ -87,7 +87,7 @@ async fn the_certificate_has_the_nodes_name_and_no_longer_a_lifetime_than_the_cl
 }
 
 #[tokio::test]
-async fn only_the_unlocked_node_itself_gets_a_few_certificates_in_its_current_attempt() {
+async fn kubelet_certificate_checks_key_attempt_quota_and_lock() {
     let (founded, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &founded.server;
     let node = joining(server, &machine, "").await;
@@ -111,7 +111,7 @@ async fn only_the_unlocked_node_itself_gets_a_few_certificates_in_its_current_at
 }
 
 #[tokio::test]
-async fn no_certificate_is_issued_for_the_name_of_a_ready_node() {
+async fn kubelet_certificate_is_refused_for_name_of_ready_node() {
     let (founded, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &founded.server;
     let node = joining(server, &machine, "").await;

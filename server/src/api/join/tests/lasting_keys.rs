@@ -1,4 +1,4 @@
-//! A lasting key's signature cannot be replayed or made in advance.
+//! Checks that a device key's signature cannot be replayed or precomputed.
 
 use aws_lc_rs::{
     rand::SystemRandom,
@@ -18,7 +18,7 @@ fn sign(key: &EcdsaKeyPair, subject: Subject<'_>) -> WireProof {
     WireProof { public_key: key.public_key().as_ref().to_vec(), signature, in_firmware: false }
 }
 
-/// An enrolment that answers `nonce`, with a lasting key that has signed `signed`.
+/// Builds an enrolment proof for the challenge `nonce`, whose device key signature covers `signed`.
 fn enrolment(server: &Server, machine: &Machine, key: &EcdsaKeyPair, [nonce, signed]: [[u8; 32]; 2]) -> ProofAsk {
     let plain = Statement::decode(machine.statement(server).as_slice()).unwrap();
     let Statement { fleet, csr_der: csr, sealing_public_key: sealing_key, .. } = &plain;
@@ -30,7 +30,7 @@ fn enrolment(server: &Server, machine: &Machine, key: &EcdsaKeyPair, [nonce, sig
 }
 
 #[tokio::test]
-async fn a_lasting_key_counts_only_over_the_streams_nonce_and_at_renewal_over_the_present_certificate() {
+async fn device_key_proof_is_bound_to_nonce_or_current_certificate() {
     let founded = fleet_with_a_token().await;
     let (server, machine, next, key) = (&founded.server, Machine::new(), Machine::new(), mk_key());
     let earlier = [8; 32];

@@ -1,4 +1,4 @@
-//! Snapshots of etcd that control planes upload.
+//! Tests of etcd snapshot uploads from control-plane nodes.
 
 use muster_state::{
     command::{ApproveNode, BeginSnapshot, Enrol, GrantPermit, Instruct, JudgePreflight, Report},
@@ -17,10 +17,11 @@ use crate::{
     peers::backend::{Backend as _, SnapshotAsk},
 };
 
-/// The private key of the snapshot that is asked for.
+/// The private key of the requested snapshot.
 const KEY: [u8; 32] = [7; 32];
 
-/// Encrypts a database of several chunks for `key`. It ends with the SHA-256 of `hashed`.
+/// Encrypts a multi-chunk database for `key`, with the SHA-256 of `hashed` as its trailing
+/// checksum.
 fn encrypted(key: [u8; 32], preamble: &Preamble, hashed: &[u8]) -> Vec<u8> {
     let plain = [preamble.encode().unwrap().as_slice(), &database(), &Sha256::digest(hashed)].concat();
     Encryptor::new(&SealingPrivateKey::from_bytes(&key).unwrap().public()).unwrap().push(&plain, true).unwrap()
@@ -30,7 +31,7 @@ fn database() -> Vec<u8> {
     vec![1; 200_000]
 }
 
-/// Builds the only piece of a snapshot.
+/// Builds a snapshot upload that consists of a single piece.
 fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> SnapshotPiece {
     SnapshotPiece {
         key: server.ledger.read(|state| state.nodes[node].identity.key),
@@ -44,7 +45,7 @@ fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> Snapshot
     }
 }
 
-/// Makes the machine a control plane that is attached to the voter, and asks it for that snapshot.
+/// Joins the machine as a connected control-plane node and requests snapshot `id` from it.
 async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
     let ledger = &server.ledger;
     let node = ledger.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol("cp1", None) }).await.unwrap().node;
@@ -67,7 +68,7 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_was_changed_or_forged_is_refused() {
+async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = asked(server, &machine, &id).await;
@@ -87,7 +88,7 @@ async fn a_snapshot_that_was_changed_or_forged_is_refused() {
 }
 
 #[tokio::test]
-async fn a_snapshot_that_does_not_decrypt_to_a_whole_database_is_refused() {
+async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = asked(server, &machine, &id).await;
@@ -103,7 +104,7 @@ async fn a_snapshot_that_does_not_decrypt_to_a_whole_database_is_refused() {
 }
 
 #[tokio::test]
-async fn an_export_names_the_keys_that_were_rotated_and_has_no_path_that_the_machine_chose() {
+async fn snapshot_export_reports_rotated_keys_and_uses_fixed_paths() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = asked(server, &machine, &id).await;

@@ -1,4 +1,4 @@
-//! Who may offer a tunnel.
+//! Tests of which nodes may offer a tunnel.
 
 use muster_proto::join::v1::{
     TunnelTarget, join_service_client::JoinServiceClient, join_service_server::JoinServiceServer,
@@ -15,7 +15,7 @@ use tonic::Code;
 use super::*;
 use crate::{clock::now_ms, operations::mint_token};
 
-/// Admits a real machine to a pool, and returns its identity on a connection.
+/// Approves a non-simulated machine into a pool, and returns its node id and TLS identity.
 async fn admit(server: &Server, pool: &str, name: &str) -> (NodeId, Peer) {
     let identity = server.keys().unwrap().pki.issue(&LeafTerms::node(name), now_ms()).unwrap();
     let (ledger, peer) = (&server.ledger, Peer::of_certificate(&identity.certified.chain[0]).unwrap());
@@ -50,7 +50,7 @@ async fn offer(server: &Server, peer: &Peer) -> Result<Tunnel, Code> {
 }
 
 #[tokio::test]
-async fn only_a_joined_control_plane_offers_tunnels_and_a_lock_ends_them() {
+async fn tunnel_requires_joined_unlocked_control_plane() {
     let founded = fleet_with_a_token().await;
     let (server, ledger) = (&founded.server, &founded.server.ledger);
     let is_refused = async |peer: &Peer| offer(server, peer).await.err() == Some(Code::FailedPrecondition);

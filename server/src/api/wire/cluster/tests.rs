@@ -4,7 +4,7 @@ use muster_state::record::{Discovery, NamedNode, Permit, PermitKind};
 use super::*;
 
 #[test]
-fn credentials_are_shown_with_their_end_and_warned_of_in_good_time() {
+fn credentials_show_expiry_and_warn_before_it() {
     let (mut state, day_ms) = (mk_state(), 86_400_000);
     let mut shown = |left_ms: Option<u64>| {
         let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
@@ -27,7 +27,7 @@ fn credentials_are_shown_with_their_end_and_warned_of_in_good_time() {
 }
 
 #[test]
-fn a_spec_comes_back_as_it_was_stored_and_none_is_refused() {
+fn spec_round_trips_and_missing_spec_is_rejected() {
     let stored = mk_spec();
     assert_eq!(parse_spec(Some((&stored).into())).unwrap(), stored);
     for none in [None, Some(WireSpec::default())] {
@@ -38,7 +38,7 @@ fn a_spec_comes_back_as_it_was_stored_and_none_is_refused() {
 }
 
 #[test]
-fn a_cluster_shows_its_pins_and_how_far_it_is() {
+fn cluster_view_has_ca_pins_and_node_counts() {
     let mut state = mk_state();
     let first = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000001", "cp-1");
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
@@ -60,7 +60,7 @@ fn a_cluster_shows_its_pins_and_how_far_it_is() {
 }
 
 #[test]
-fn nodes_known_by_name_are_wanted_even_if_the_count_says_fewer() {
+fn named_nodes_raise_desired_count() {
     let mut spec = mk_spec();
     let named = |n: u32| NamedNode::new(muster_state::NodeName::parse(&format!("w{n}")).unwrap());
     spec.pools[1].nodes = (0..5).map(named).collect();
@@ -68,7 +68,7 @@ fn nodes_known_by_name_are_wanted_even_if_the_count_says_fewer() {
 }
 
 #[test]
-fn a_cluster_warns_of_what_an_operator_should_read() {
+fn cluster_warns_of_expiring_ca_and_unsafe_discovery() {
     let mut state = mk_state();
     let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
     cluster.certificates[0].not_after_ms = NOW_MS + 3 * 86_400_000;
@@ -85,7 +85,7 @@ fn done(kind: muster_state::record::JobKind) -> muster_state::record::Job {
 }
 
 #[test]
-fn fields_of_kubeadm_that_are_no_mapping_are_refused_before_anything_is_written_into_them() {
+fn non_mapping_kubeadm_fields_are_rejected() {
     for fields in [serde_json::json!("text"), serde_json::json!({ "featureGates": [] })] {
         let mut spec = muster_state::fixture::mk_spec();
         spec.kubeadm.cluster = fields;

@@ -1,4 +1,4 @@
-//! A Node that is NotReady because no network plugin runs on it, and what helps.
+//! Detects a Node that is NotReady because it has no network plugin, and suggests a fix.
 
 use muster_cluster::claim;
 use muster_proto::admin::v1::{Node as Wire, node::Trouble};
@@ -7,13 +7,14 @@ use muster_state::{
     record::{Cluster, ManifestsOutcome, Node},
 };
 
-/// The reason that containerd and CRI-O give while they have no network configuration. The kubelet
-/// repeats it in the message of the Node's Ready condition.
+/// The reason that containerd and CRI-O report while they have no network configuration. The
+/// kubelet repeats it in the message of the Node's Ready condition.
 const NO_PLUGIN: &str = "NetworkPluginNotReady";
 
-/// Adds the reason and the advice, if the node lacks a network plugin.
+/// Adds an explanation and advice to the rendered node if it has no network plugin.
 pub(super) fn explain(state: &State, node: &Node, shown: Wire) -> Wire {
-    // In this phase the message ends with the Node's condition, as the agent or the link saw it.
+    // In this phase the message ends with the Node's condition, as observed by the agent or the
+    // link.
     let said = node.message.split_once(&claim::quote("", "")).map(|(_, said)| said);
     let said = said.filter(|said| node.phase == Phase::WaitingForNodeReady && said.contains(NO_PLUGIN));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
@@ -23,7 +24,7 @@ pub(super) fn explain(state: &State, node: &Node, shown: Wire) -> Wire {
     Wire { trouble: Trouble::NoNetworkPlugin.into(), message, next, ..shown }
 }
 
-/// What helps, and the command to begin with.
+/// Returns the advice and the first command to run.
 fn advice(state: &State, cluster: &Cluster) -> (String, String) {
     let name = &cluster.spec.name;
     let describe = format!("muster describe cluster {name}");

@@ -14,7 +14,7 @@ fn view(state: &State, id: &str) -> Wire {
 }
 
 #[test]
-fn a_machine_that_waits_for_an_operator_shows_what_to_compare_and_the_command() {
+fn pending_node_shows_fingerprint_and_approve_command() {
     let mut state = mk_state();
     pending(&mut state, ID);
     let shown = view(&state, ID);
@@ -25,7 +25,7 @@ fn a_machine_that_waits_for_an_operator_shows_what_to_compare_and_the_command() 
 }
 
 #[test]
-fn a_suggestion_is_spelled_out_but_its_name_is_not_the_nodes_yet() {
+fn suggested_placement_is_shown_without_assigning_name() {
     let mut state = mk_state();
     pending(&mut state, ID);
     let node = state.nodes.get_mut(&ID.into()).unwrap();
@@ -42,7 +42,7 @@ fn a_suggestion_is_spelled_out_but_its_name_is_not_the_nodes_yet() {
 }
 
 #[test]
-fn nothing_a_machine_claims_is_in_the_command_to_paste() {
+fn suggested_command_contains_no_machine_reported_text() {
     let mut state = mk_state();
     pending(&mut state, ID);
     let facts = &mut state.nodes.get_mut(&ID.into()).unwrap().facts;
@@ -53,7 +53,7 @@ fn nothing_a_machine_claims_is_in_the_command_to_paste() {
 }
 
 #[test]
-fn each_way_to_be_stuck_has_its_command_and_the_others_none() {
+fn failed_and_locked_nodes_suggest_next_command() {
     let mut state = mk_state();
     worker(&mut state, ID);
     assert_eq!(view(&state, ID).next, "");
@@ -83,7 +83,7 @@ fn each_way_to_be_stuck_has_its_command_and_the_others_none() {
 }
 
 #[test]
-fn a_denied_machine_belongs_nowhere() {
+fn denied_node_has_no_cluster_or_pool() {
     let mut state = mk_state();
     pending(&mut state, ID);
     state.apply_command(NOW_MS, DenyNode { node: ID.into(), reason: "not ours".into() }).unwrap();
@@ -94,7 +94,7 @@ fn a_denied_machine_belongs_nowhere() {
 }
 
 #[test]
-fn a_step_is_open_only_when_it_is_next_and_may_run() {
+fn step_is_open_only_when_next_and_permitted() {
     let mut state = mk_state();
     control_plane(&mut state, ID, "cp-1");
     let node = state.nodes.get_mut(&ID.into()).unwrap();
@@ -114,7 +114,7 @@ fn a_step_is_open_only_when_it_is_next_and_may_run() {
 }
 
 #[test]
-fn the_timeline_says_when_each_phase_was_left() {
+fn timeline_records_phase_entry_and_exit_times() {
     let mut state = mk_state();
     worker(&mut state, ID);
     let entry = |phase, at_ms| PhaseEntry { phase, at_ms };
@@ -127,7 +127,7 @@ fn the_timeline_says_when_each_phase_was_left() {
 }
 
 #[test]
-fn ready_says_who_says_so_and_whether_it_was_rehearsed() {
+fn ready_node_shows_readiness_source_and_simulation() {
     let mut state = mk_state();
     worker(&mut state, ID);
     assert_eq!(view(&state, ID).ready_source, "");
@@ -141,14 +141,14 @@ fn ready_says_who_says_so_and_whether_it_was_rehearsed() {
 }
 
 #[test]
-fn each_phase_has_its_name_on_the_wire() {
+fn every_phase_has_protobuf_value() {
     for one in <Phase as strum::VariantArray>::VARIANTS {
         assert_eq!(phase(*one).as_str_name(), one.to_string());
     }
 }
 
 #[test]
-fn a_record_from_a_backup_has_no_fingerprint_to_approve() {
+fn node_restored_from_backup_has_no_fingerprint() {
     let mut state = mk_state();
     worker(&mut state, ID);
     state.nodes.get_mut(&ID.into()).unwrap().identity.generation = 0;

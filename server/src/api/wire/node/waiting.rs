@@ -1,5 +1,5 @@
-//! A machine that waits for approval: what an operator must know of it now, and the command that
-//! lets it in. That command never removes a node that answers.
+//! Renders the details of a machine that awaits approval, and the suggested approval command. That
+//! command never replaces a node that is still responding.
 
 use muster_cluster::listed::NearMatch;
 use muster_proto::admin::v1::{NameOffer, Node as Wire};
@@ -8,13 +8,15 @@ use muster_state::{
     record::{Cluster, Node, Standing, Suggestion},
 };
 
-/// Adds these details to a node's view. A record from a backup gets none: its machine enrols again,
-/// and that new entry is approved.
+/// Adds the approval details to a rendered node.
+///
+/// A record restored from a backup gets none: its machine enrols again, and the new entry is the
+/// one to approve.
 pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let Standing::Pending { suggested, from, conflict } = &machine.standing else { return shown };
     let claim = state.claim_of(machine);
     if claim.is_some_and(|(node, claim)| claim == Claim::ComesBack && node.locked.is_none()) {
-        // No command is offered: an approval would put a new record in place of the node's.
+        // Suggest no command, because an approval would replace the node's existing record.
         return Wire { from: from.clone(), has_twin: true, comes_back: true, ..shown };
     }
     let (twin, undoable, former) = (state.twin_of(machine), state.undoable(machine), state.returns_as(machine));
@@ -71,7 +73,7 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     }
 }
 
-/// Why a machine with the lasting key of a node waits for an operator.
+/// Explains why a machine that has an existing node's device key still needs approval.
 fn not_by_itself(node: &Node, claim: Claim) -> String {
     let why = match claim {
         Claim::ComesBack => "that node is locked",
@@ -82,8 +84,8 @@ fn not_by_itself(node: &Node, claim: Claim) -> String {
     format!("it has the lasting key of {}, but {why}", node.label())
 }
 
-/// The name to offer for a waiting machine in that cluster and pool; by default, in those that are
-/// suggested for it.
+/// Suggests a name for a pending machine in the given cluster and pool, or by default in its
+/// suggested ones.
 pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> NameOffer {
     let to = if let Standing::Pending { suggested, .. } = &machine.standing { suggested.as_ref() } else { None };
     if let Some(was) = state.undoable(machine) {
@@ -97,7 +99,7 @@ pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> 
     let claimed = |cluster, pool| state.claimed_name(cluster, pool, &machine.identity.key, &machine.facts);
     let claimed = match place {
         Some((cluster, pool)) => Some(claimed(cluster, cluster.spec.pool(pool))),
-        // It may go anywhere, so its name must be free everywhere.
+        // The machine may join any cluster, so its name must be free in all of them.
         None => {
             let all = state.clusters.values().map(|cluster| claimed(cluster, pool_for_all(cluster)));
             all.min_by_key(|name| !matches!(name, ClaimedName::Refused(_)))
@@ -113,13 +115,14 @@ pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> 
     }
 }
 
-/// A pool of the cluster, if all of them name their nodes in the same way.
+/// Returns the cluster's first pool if all its pools use the same naming scheme.
 fn pool_for_all(cluster: &Cluster) -> Option<&muster_cluster::Pool> {
     let pools = &cluster.spec.pools;
     pools.first().filter(|first| pools.iter().all(|pool| pool.names == first.names))
 }
 
-/// Of a machine that has some marks of a named node that is still missing, and not all of them.
+/// Returns a note if the machine matches some, but not all, hardware identifiers of a named node
+/// that has not enrolled yet.
 fn almost_listed(state: &State, machine: &Node) -> Option<String> {
     let near = state.clusters.values().flat_map(|cluster| {
         let is_missing = |near: &NearMatch<'_>| state.node_named(&cluster.id, &near.node.name).is_none();
@@ -134,7 +137,8 @@ fn cluster_name(state: &State, node: &Node) -> String {
     cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default()
 }
 
-/// The sentence, and the options of the command if there is one to suggest.
+/// Describes a machine that shares hardware identifiers with an existing node. Returns the message,
+/// and the approval options if a command can be suggested.
 fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
     let Twin { node, what, likeness } = twin;
     let replace = || format!("{} --replace", destination(state, to));
@@ -168,13 +172,15 @@ fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Sugges
     (format!("it shows the same {what} as {}, which {verdict}", node.label()), options)
 }
 
-/// The node that has the suggested name.
+/// Returns the node that already has the suggested name.
 fn holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node> {
     to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?))
 }
 
-/// The options for another machine than the node that it looks like. That node keeps its name, and
-/// to look like a control plane makes nobody another one.
+/// Returns the options that approve a machine alongside the node that it resembles.
+///
+/// The existing node keeps its name, and resembling a control plane does not place the machine in a
+/// control-plane pool.
 fn beside(state: &State, to: Option<&Suggestion>) -> String {
     let holder = holder(state, to);
     let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
@@ -182,22 +188,23 @@ fn beside(state: &State, to: Option<&Suggestion>) -> String {
     format!("{} --beside", destination(state, to.as_ref()))
 }
 
-/// Of a machine that has marks of a removed one, and not its key.
+/// Returns a note if the machine has the hardware identifiers of a removed node but a different
+/// key.
 fn like_removed(state: &State, machine: &Node) -> Option<String> {
     let key = &machine.identity.key;
     let was = state.removed_like(key, &machine.facts).filter(|was| !was.keys.contains(key))?;
     Some(format!("a machine with its marks and another key was removed as {} ({})", was.label, was.reason))
 }
 
-/// The note for a machine that has proved a rollback of the fleet's data.
+/// Returns a note if the machine has proved that the fleet's data was rolled back.
 fn forgotten(state: &State, machine: &Node, twin: Option<Twin<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost = if twin.is_some() { "its present key" } else { "this node, which may be at work in its cluster" };
     has_proved.then(|| format!("the fleet's data has gone back in time and has forgotten {lost} (docs/operations.md)"))
 }
 
-/// The options that say where an approval puts the machine. Capitals mark what the operator must
-/// choose.
+/// Returns the `muster node approve` options that place the machine. Upper-case placeholders mark
+/// values that the user must choose.
 fn destination(state: &State, to: Option<&Suggestion>) -> String {
     if let Some((to, cluster)) = to.and_then(|to| Some((to, state.clusters.get(&to.cluster)?))) {
         let name = to.name.as_ref().map(|name| format!(" --name {name}")).unwrap_or_default();

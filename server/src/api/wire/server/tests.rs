@@ -27,8 +27,8 @@ fn record(server: u8) -> RecordServer {
     }
 }
 
-/// Server 1 is the founder; 2 is to vote, 3 is a learner, 4 was approved and never started, 5
-/// waits, 6 was removed.
+/// Builds a state in which server 1 is the first voter, 2 is being promoted, 3 is a learner, 4 is
+/// approved but never started, 5 is pending and 6 is removed.
 fn mk_state() -> State {
     let mut state = State::default();
     let key = SealKey::from_bytes(&[7; 32]).unwrap();
@@ -81,7 +81,7 @@ fn leader_view() -> Status {
 }
 
 #[test]
-fn the_leader_shows_each_server_where_it_is_and_what_it_waits_for() {
+fn leader_view_shows_state_and_lag_of_each_server() {
     let shown = items(&mk_state(), &leader_view(), Which::Present);
     let words: Vec<(u64, &str, &str, &str)> =
         shown.iter().map(|s| (s.id, s.state().as_str_name(), s.role.as_str(), s.wanted.as_str())).collect();
@@ -105,7 +105,7 @@ fn the_leader_shows_each_server_where_it_is_and_what_it_waits_for() {
 }
 
 #[test]
-fn a_follower_claims_to_know_nothing_of_the_others() {
+fn follower_view_omits_progress_of_other_servers() {
     let mut status = leader_view();
     (status.role, status.id) = (Role::Follower, 2);
     status.members = status.members.into_keys().map(|id| mk_member(id, id != 3, None, None)).collect();
@@ -121,7 +121,7 @@ fn a_follower_claims_to_know_nothing_of_the_others() {
 }
 
 #[test]
-fn who_does_not_answer_the_leader_is_unreachable() {
+fn unresponsive_member_is_shown_as_unreachable() {
     let status = mk_status(
         1,
         [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(0), Some(9_000)), mk_member(3, false, None, None)],
@@ -133,7 +133,7 @@ fn who_does_not_answer_the_leader_is_unreachable() {
 }
 
 #[test]
-fn a_server_that_never_started_is_approved_and_not_unreachable() {
+fn never_started_server_is_approved_not_unreachable() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(4, false, None, None)]);
     let shown = items(&mk_state(), &status, Which::One(4));
     assert_eq!(shown[0].state().as_str_name(), "Approved");
@@ -141,7 +141,7 @@ fn a_server_that_never_started_is_approved_and_not_unreachable() {
 }
 
 #[test]
-fn a_leader_that_no_majority_answers_is_said_to_be_one() {
+fn leader_without_quorum_is_flagged() {
     let silent = |id| mk_member(id, true, Some(0), Some(9_000));
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), silent(2), silent(3)]);
     let shown = items(&mk_state(), &status, Which::Present);
@@ -151,7 +151,7 @@ fn a_leader_that_no_majority_answers_is_said_to_be_one() {
 }
 
 #[test]
-fn a_removed_server_is_shown_until_it_has_left_and_when_it_is_asked_for() {
+fn removed_server_is_hidden_after_leaving_unless_requested() {
     let state = mk_state();
     let mut status = leader_view();
     assert!(!items(&state, &status, Which::Present).iter().any(|server| server.id == 6));
@@ -170,7 +170,7 @@ fn a_removed_server_is_shown_until_it_has_left_and_when_it_is_asked_for() {
 }
 
 #[test]
-fn a_member_that_has_not_registered_yet_is_shown_all_the_same() {
+fn unregistered_raft_member_is_listed() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
     let shown = items(&State::default(), &status, Which::Present);
     assert_eq!(
@@ -180,7 +180,7 @@ fn a_member_that_has_not_registered_yet_is_shown_all_the_same() {
 }
 
 #[test]
-fn whose_clock_is_wrong_is_said_with_by_how_much() {
+fn large_clock_offset_is_reported() {
     let state = mk_state();
     let said = |offset_ms: i64| {
         let mut status = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(0), Some(10))]);

@@ -12,13 +12,13 @@ fn refusal(request: CreateTokenRequest) -> String {
 }
 
 #[test]
-fn what_is_not_said_has_its_default() {
+fn omitted_token_fields_use_defaults() {
     let command = parse_create(mk_request(), "c".into()).unwrap();
     assert_eq!((command.ttl_ms, command.uses, command.node_name), (24 * 3600 * 1000, 1, None));
 }
 
 #[test]
-fn what_cannot_be_is_refused_with_its_field() {
+fn invalid_token_request_error_names_field() {
     for id in ["", "abc", "ABCD1234", "abcd-123", "abcd12345"] {
         assert!(refusal(CreateTokenRequest { id: id.into(), ..mk_request() }).starts_with("id: "), "{id}");
     }
@@ -35,7 +35,7 @@ fn what_cannot_be_is_refused_with_its_field() {
 }
 
 #[test]
-fn an_enrolment_token_shows_its_uses_and_its_standing() {
+fn enrolment_token_shows_uses_and_state() {
     let mut state = mk_state();
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000001");
     let token = state.enrolment_tokens[&TOKEN.into()].clone();
@@ -54,7 +54,7 @@ fn an_enrolment_token_shows_its_uses_and_its_standing() {
 }
 
 #[test]
-fn a_bootstrap_token_shows_where_it_is_in_its_life() {
+fn bootstrap_token_shows_lifecycle_state() {
     let state = mk_state();
     let token = state.bootstrap_tokens[&LINE_TOKEN.into()].clone();
     let shown = |state_now, now_ms| {
@@ -71,7 +71,7 @@ fn a_bootstrap_token_shows_where_it_is_in_its_life() {
 }
 
 #[test]
-fn a_bootstrap_token_shows_what_the_cluster_has_of_it_where_that_is_known() {
+fn bootstrap_token_shows_observed_in_cluster_state() {
     let mut state = mk_state();
     let token = state.bootstrap_tokens[&LINE_TOKEN.into()].clone();
     let shown = |state: &State, now, differs| {

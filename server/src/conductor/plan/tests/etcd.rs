@@ -1,4 +1,4 @@
-//! What is planned where the leader sees etcd itself.
+//! Tests of planning based on the leader's observations of etcd.
 
 use muster_state::{
     command::{EtcdSeen, FreePermit},
@@ -17,8 +17,8 @@ fn watched(id: &str, name: &str, address: &str, learner: bool) -> WatchedMember 
 }
 
 impl World {
-    /// Three control planes, of which the second failed at its etcd step and was reset, and the
-    /// third waits.
+    /// Creates 3 control planes: the second failed at its etcd step and was reset, and the third is
+    /// waiting.
     fn after_a_failed_join() -> Self {
         let mut world = Self::new("v1.36.2", 3, 0);
         for (name, address) in [("cp1", "192.0.2.2"), ("cp2", "192.0.2.3")] {
@@ -53,7 +53,7 @@ impl World {
         self.state.clusters[&self.cluster].permit(PermitKind::EtcdJoin)
     }
 
-    /// What is planned about etcd.
+    /// Returns the planned commands that grant a permit or remove an etcd learner.
     fn planned(&self) -> Vec<Command> {
         let planned = self.plan();
         let is_about_etcd =
@@ -63,7 +63,7 @@ impl World {
 }
 
 #[test]
-fn what_a_failed_join_left_is_taken_out_and_then_the_next_one_joins() {
+fn leftover_learner_is_removed_before_next_join() {
     let mut world = World::after_a_failed_join();
     let (first, left) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true));
     world.sees(EtcdSeen::Members(vec![first.clone(), left]));
@@ -77,7 +77,7 @@ fn what_a_failed_join_left_is_taken_out_and_then_the_next_one_joins() {
 }
 
 #[test]
-fn a_learner_of_somebody_else_is_left_alone_and_waited_for() {
+fn foreign_learner_is_kept_and_blocks_joins() {
     let mut world = World::after_a_failed_join();
     let (first, other) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.9", true));
     world.sees(EtcdSeen::Members(vec![first, other]));
@@ -85,7 +85,7 @@ fn a_learner_of_somebody_else_is_left_alone_and_waited_for() {
 }
 
 #[test]
-fn no_learner_is_removed_without_a_current_observation_or_without_the_key_of_etcds_ca() {
+fn learner_removal_requires_current_observation_and_etcd_ca_key() {
     let mut world = World::after_a_failed_join();
     world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true)]));
     assert_eq!(world.planned().len(), 1);
@@ -97,7 +97,7 @@ fn no_learner_is_removed_without_a_current_observation_or_without_the_key_of_etc
 }
 
 #[test]
-fn a_machine_that_waits_for_its_old_member_to_go_holds_up_nobody() {
+fn node_waiting_for_old_member_removal_gets_no_permit() {
     let mut world = World::after_a_failed_join();
     let third = watched("c", "cp2", "192.0.2.3", false);
     world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), third]));
@@ -107,7 +107,7 @@ fn a_machine_that_waits_for_its_old_member_to_go_holds_up_nobody() {
 }
 
 #[test]
-fn a_permit_that_was_freed_goes_to_another_node_and_not_back_to_the_one_that_is_gone() {
+fn freed_etcd_permit_skips_disconnected_holder() {
     let gone = NodeId::from("id-cp1");
     for has_begun in [false, true] {
         let mut world = World::new("v1.36.2", 3, 0);

@@ -1,4 +1,4 @@
-//! A machine is judged by checks that ran with the settings of its cluster.
+//! Tests that preflight checks use the settings of the node's cluster.
 
 use muster_cluster::{
     Requirements,
@@ -17,7 +17,7 @@ fn requirements(world: &mut World, name: &str) -> Requirements {
 }
 
 #[test]
-fn nothing_begins_on_a_report_that_was_made_without_the_settings_of_the_cluster() {
+fn preflight_report_without_cluster_settings_starts_nothing() {
     let mut world = World::new("v1.34.3", 1, 0);
     let mut say = |findings: Vec<Finding>| {
         let node = world.state.nodes.values_mut().next().expect("a node");
@@ -30,7 +30,7 @@ fn nothing_begins_on_a_report_that_was_made_without_the_settings_of_the_cluster(
 }
 
 #[test]
-fn each_machine_is_told_the_settings_that_its_own_kubeadm_will_get() {
+fn requirements_follow_each_nodes_kubeadm_settings() {
     let mut world = World::new("v1.34.3", 1, 1);
     let usual = requirements(&mut world, "cp0");
     assert_eq!((usual.etcd_dir.as_str(), usual.api_port, usual.refuses_swap), ("/var/lib/etcd", 6443, true));
@@ -60,7 +60,7 @@ fn each_machine_is_told_the_settings_that_its_own_kubeadm_will_get() {
     assert!(worker.forwarding_is_optional && worker.ignored.is_empty());
 }
 
-/// Makes it a real machine with these addresses.
+/// Marks the node as not simulated and sets its addresses.
 fn claims(world: &mut World, name: &str, addresses: &[&str]) {
     let id = world.node(name).id.clone();
     let node = world.state.nodes.get_mut(&id).expect("the node");
@@ -68,7 +68,7 @@ fn claims(world: &mut World, name: &str, addresses: &[&str]) {
     node.facts.addresses = addresses.iter().map(|address| (*address).to_owned()).collect();
 }
 
-/// The findings of a machine that is judged anew.
+/// Evaluates the node's preflight report again and returns its findings.
 fn findings(world: &mut World, name: &str) -> String {
     let id = world.node(name).id.clone();
     world.state.nodes.get_mut(&id).expect("the node").preflight_judged = 0;
@@ -82,7 +82,7 @@ fn spec_of(world: &mut World) -> &mut ClusterSpec {
 }
 
 #[test]
-fn a_machine_in_the_pod_subnet_waits_until_the_cluster_has_another_one() {
+fn node_address_in_pod_subnet_blocks_join() {
     let mut world = World::new("v1.34.3", 1, 1);
     spec_of(&mut world).kubernetes.pod_subnet = "192.168.0.0/16".into();
     claims(&mut world, "cp0", &["192.168.50.10"]);
@@ -99,7 +99,7 @@ fn a_machine_in_the_pod_subnet_waits_until_the_cluster_has_another_one() {
 }
 
 #[test]
-fn control_planes_with_the_same_nat_address_wait_until_they_are_given_their_own() {
+fn shared_nat_address_blocks_control_planes() {
     let mut world = World::new("v1.34.3", 2, 0);
     claims(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
     claims(&mut world, "cp1", &["10.0.2.15", "192.168.56.12"]);
@@ -113,7 +113,7 @@ fn control_planes_with_the_same_nat_address_wait_until_they_are_given_their_own(
 }
 
 #[test]
-fn a_first_control_plane_waits_if_a_worker_has_its_nat_address_too() {
+fn nat_address_shared_with_worker_blocks_init() {
     let mut world = World::new("v1.34.3", 1, 1);
     claims(&mut world, "cp0", &["10.0.2.15", "192.168.56.11"]);
     claims(&mut world, "w0", &["10.0.2.15", "192.168.56.21"]);
@@ -121,7 +121,7 @@ fn a_first_control_plane_waits_if_a_worker_has_its_nat_address_too() {
 }
 
 #[test]
-fn a_control_plane_is_told_what_it_must_reach_and_which_files_it_must_bring() {
+fn control_plane_requirements_list_endpoints_and_files() {
     let mut world = World::new("v1.34.3", 1, 1);
     let flags = json!({"audit-policy-file": "/in/audit.yaml", "oidc-ca-file": "/etc/kubernetes/pki/oidc.crt"});
     spec_of(&mut world).kubeadm.cluster = json!({
@@ -140,7 +140,7 @@ fn a_control_plane_is_told_what_it_must_reach_and_which_files_it_must_bring() {
 }
 
 #[test]
-fn of_an_imported_cluster_only_the_settings_that_were_read_are_required() {
+fn imported_cluster_requires_only_known_settings() {
     let mut world = World::new("v1.34.3", 1, 1);
     world.state.clusters.get_mut(&world.cluster).expect("the cluster").origin = Origin::Imported;
     let unknown = requirements(&mut world, "w0");
@@ -151,7 +151,7 @@ fn of_an_imported_cluster_only_the_settings_that_were_read_are_required() {
 }
 
 #[test]
-fn a_control_plane_is_told_both_ports_of_each_member_of_etcd_that_has_joined() {
+fn requirements_list_both_ports_of_joined_etcd_members() {
     let mut world = World::new("v1.34.3", 2, 1);
     claims(&mut world, "cp0", &["192.0.2.11"]);
     claims(&mut world, "cp1", &["192.0.2.12"]);
@@ -165,7 +165,7 @@ fn a_control_plane_is_told_both_ports_of_each_member_of_etcd_that_has_joined() {
 }
 
 #[test]
-fn a_control_plane_with_a_virtual_address_registers_with_the_one_that_it_advertises() {
+fn control_plane_with_vip_sets_node_ip_to_advertised_address() {
     let (one, two) = (&["192.0.2.19"][..], &["192.0.2.19", "192.0.2.100"][..]);
     let family = json!({"nodeRegistration": {"kubeletExtraArgs": [{"name": "node-ip", "value": "::"}]}});
     for (name, addresses, join, expected) in [

@@ -1,12 +1,12 @@
-//! Model-based test of control-plane joins.
+//! A model-based test of control-plane joins.
 //!
-//! Real: the replicated state, the planner, the wire conversions, and the agent's decider, executor
-//! and reset guard. Modelled: etcd's membership, the kubelet, kubeadm, the disk and the leader's
-//! link. A run numbers the points that it passes, and injects each fault at the point with its
-//! number.
+//! It runs the real replicated state, planner, wire conversions, and the agent's decider, executor
+//! and reset guard. It models etcd's membership, the kubelet, kubeadm, the disk and the leader's
+//! link. Each run numbers the injection points that it passes, and injects each fault at the point
+//! with the scheduled number.
 //!
-//! Invariants: no voter's data is deleted, no node is locked, and once the faults have ended the
-//! join completes or names what a user must do.
+//! Invariants: no voter's data is deleted, no node is locked, and after the faults end the join
+//! either completes or reports what a user must do.
 
 mod agent;
 mod cluster;
@@ -33,7 +33,7 @@ type Shared = Arc<Mutex<Model>>;
 
 #[derive(Clone, Copy, Debug)]
 struct Scenario {
-    /// The number of control planes before and after.
+    /// The number of control planes before and after the joins.
     size: (usize, usize),
     kubeadm: Kubeadm,
     /// Whether Muster has the CA keys. Without them, each kubelet submits a CSR, and the leader
@@ -42,7 +42,7 @@ struct Scenario {
 }
 
 impl Scenario {
-    /// Returns a server whose first control planes are Ready, and whose other nodes are enrolled.
+    /// Returns a fleet whose initial control planes are Ready and whose other nodes are enrolled.
     fn initial_world(self) -> World {
         let mut world = World::new("v1.34.3", self.size.1, 0);
         world.attached = (0..self.size.0).map(|at| NodeId::from(format!("id-cp{at}"))).collect();
@@ -62,7 +62,7 @@ impl Scenario {
         world
     }
 
-    /// Runs one schedule of faults, and returns the number of points that it passed.
+    /// Runs one fault schedule and returns the number of injection points passed.
     fn check(self, initial: &World, faults: &[(usize, Fault)]) -> usize {
         let model = Arc::new(Mutex::new(Model::new(initial.clone(), self, faults)));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
@@ -97,7 +97,7 @@ impl Scenario {
             if faults < 2 || !message.contains("`muster node retry`") {
                 return Err(format!("the join stopped: {message}"));
             }
-            // The advice must work, unless a power loss has destroyed a voter's files.
+            // The suggested retry must work, unless a power loss has destroyed a voter's files.
             if std::mem::replace(&mut has_retried, true) {
                 let has_lost_files = model.members.iter().any(|member| !member.learner && !model.is_running(member));
                 let is_explained = has_lost_files && message.contains("If the member is beyond repair");
@@ -111,7 +111,7 @@ impl Scenario {
     }
 }
 
-/// Runs the planner once, and the leader's work in the cluster.
+/// Runs one round of the planner and of the leader's work in the cluster.
 fn serve(model: &mut Model) {
     model.world.now_ms += u64::try_from(TICK.as_millis()).unwrap();
     model.advance();
@@ -133,7 +133,7 @@ fn serve(model: &mut Model) {
     }
 }
 
-/// Records the Nodes of the joining machines that have changed.
+/// Records changes to the Node objects of the joining machines.
 fn observe_nodes(model: &mut Model) {
     let changed = model.machines.iter().filter(|(_, machine)| machine.heartbeat_ms.is_some()).filter_map(|(at, _)| {
         let (name, ready) = (format!("cp{at}"), model.node_is_ready(*at));
@@ -147,8 +147,8 @@ fn observe_nodes(model: &mut Model) {
     }
 }
 
-/// Checks every fault at every point, and every 41st pair of them. `JOIN_MODEL_STRIDE=1` checks
-/// all pairs, which takes about an hour.
+/// Checks every fault at every injection point, and every 41st pair of faults.
+/// `JOIN_MODEL_STRIDE=1` checks all pairs, which takes about 1 hour.
 #[expect(clippy::disallowed_methods, reason = "the variable selects how much a test checks")]
 fn explore(size: (usize, usize)) {
     let stride = std::env::var("JOIN_MODEL_STRIDE").map_or(41, |text| text.parse().unwrap());
@@ -159,7 +159,7 @@ fn explore(size: (usize, usize)) {
             let initial = scenario.initial_world();
             let mut pairs = 0_usize;
             for first in faults_from(0, scenario.check(&initial, &[])) {
-                // The recovery from the first fault passes further points.
+                // Recovery from the first fault passes additional injection points.
                 for second in faults_from(first.0, scenario.check(&initial, &[first])) {
                     pairs += 1;
                     if pairs.is_multiple_of(stride) {
@@ -173,18 +173,18 @@ fn explore(size: (usize, usize)) {
 }
 
 #[test]
-fn growing_from_one_control_plane_to_two_survives_faults() {
+fn scaling_from_1_to_2_control_planes_survives_faults() {
     explore((1, 2));
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn growing_from_two_control_planes_to_three_survives_faults() {
+fn scaling_from_2_to_3_control_planes_survives_faults() {
     explore((2, 3));
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn growing_from_three_control_planes_to_five_survives_faults() {
+fn scaling_from_3_to_5_control_planes_survives_faults() {
     explore((3, 5));
 }

@@ -1,11 +1,12 @@
-//! Who begins, where a join is cut in three, and where it is whole.
+//! Tests of how joins are planned: phased or single-step joins, freed permits and kubelet
+//! certificates.
 
 use muster_state::command::FreePermit;
 
 use super::*;
 
 #[test]
-fn machines_whose_kubeadm_can_not_join_etcd_alone_join_whole_under_the_permit() {
+fn join_is_single_step_without_etcd_join_phase() {
     let mut world = World::new("v1.33.4", 3, 1).with_whole_joins();
     world.run(30);
     assert!(world.all_ready());
@@ -13,7 +14,7 @@ fn machines_whose_kubeadm_can_not_join_etcd_alone_join_whole_under_the_permit() 
 }
 
 #[test]
-fn joins_are_whole_where_the_phase_of_etcd_is_turned_off_by_its_gate() {
+fn join_is_single_step_when_feature_gate_is_off() {
     for (gate, first) in [(false, JobKind::JoinWhole), (true, JobKind::JoinPrepare)] {
         let mut world = World::new("v1.34.3", 2, 0);
         let cluster = world.state.clusters.get_mut(&world.cluster).expect("the cluster");
@@ -25,7 +26,7 @@ fn joins_are_whole_where_the_phase_of_etcd_is_turned_off_by_its_gate() {
 }
 
 #[test]
-fn init_that_was_freed_does_not_return_to_the_machine_that_is_gone() {
+fn freed_init_permit_skips_disconnected_holder() {
     let (mut world, holder) = (World::new("v1.36.2", 2, 0), NodeId::from("id-cp0"));
     world.conduct();
     world.attached.remove(&holder);
@@ -36,7 +37,7 @@ fn init_that_was_freed_does_not_return_to_the_machine_that_is_gone() {
 }
 
 #[test]
-fn a_machine_whose_permit_was_freed_in_the_middle_of_its_step_joins_anew_when_it_returns() {
+fn node_whose_permit_was_freed_retries_after_reconnect() {
     for (kind, step, name) in
         [(PermitKind::Init, JobKind::Init, "cp0"), (PermitKind::EtcdJoin, JobKind::JoinEtcd, "cp1")]
     {
@@ -72,7 +73,7 @@ fn a_machine_whose_permit_was_freed_in_the_middle_of_its_step_joins_anew_when_it
 }
 
 #[test]
-fn a_kubelet_submits_a_csr_only_if_muster_cannot_issue_a_certificate_that_it_would_use() {
+fn kubelet_certificate_is_issued_only_when_usable() {
     for (has_ca_key, flags, is_issued) in [
         (true, serde_json::json!({}), true),
         (false, serde_json::json!({}), false),
@@ -90,7 +91,7 @@ fn a_kubelet_submits_a_csr_only_if_muster_cannot_issue_a_certificate_that_it_wou
 }
 
 #[test]
-fn a_failed_etcd_join_keeps_the_permit_until_etcd_shows_no_learner() {
+fn failed_etcd_join_keeps_permit_until_learner_is_gone() {
     let mut world = World::new("v1.36.2", 3, 0);
     world.run(3);
     world.etcd.push(EtcdMember { id: "f".into(), name: String::new(), peer_urls: Vec::new(), learner: true });

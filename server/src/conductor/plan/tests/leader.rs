@@ -1,4 +1,5 @@
-//! A model of the leader's work in the cluster. It proposes the commands that `crate::kubernetes` does.
+//! A model of the leader's work in the cluster. It proposes the same commands as
+//! `crate::kubernetes`.
 
 use muster_state::{
     command::{

@@ -1,5 +1,5 @@
-//! A real etcd with the certificates of a cluster: members on loopback addresses of their own, at
-//! kubeadm's ports.
+//! Runs a real etcd cluster with a cluster's certificates. Each member has its own loopback address
+//! and uses kubeadm's ports.
 
 use std::{
     path::PathBuf,
@@ -25,7 +25,7 @@ use crate::{
     },
 };
 
-/// A loaded machine takes its time.
+/// The startup timeout, long enough for a heavily loaded machine.
 const UP_WITHIN: Duration = Duration::from_secs(40);
 
 #[expect(clippy::disallowed_methods, reason = "the environment says where the lab is")]
@@ -34,7 +34,7 @@ fn program() -> PathBuf {
         .join("bin/etcd")
 }
 
-/// Addresses that no other test of this host uses: by process, and by etcd within it.
+/// Returns a loopback address range that is unique to this process and etcd instance.
 fn network() -> String {
     static NEXT: AtomicU8 = AtomicU8::new(0);
     let (pid, next) = (std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
@@ -42,7 +42,7 @@ fn network() -> String {
     format!("127.{}.{}.{next}", 64 + (pid >> 8) % 128, pid % 256)
 }
 
-/// Runs until it is dropped.
+/// A local etcd cluster that runs until it is dropped.
 pub(in crate::kubernetes) struct Etcd {
     pub(in crate::kubernetes) pki: ClusterPki,
     network: String,
@@ -72,12 +72,12 @@ impl Etcd {
         }
     }
 
-    /// How many members it lists itself.
+    /// Returns the number of members that etcd reports.
     pub(in crate::kubernetes) async fn count(&self) -> usize {
         self.client(&[1]).look().await.unwrap().len()
     }
 
-    /// Where a member is, or would be.
+    /// Returns the IP address for the member with the given number, whether or not it exists.
     pub(in crate::kubernetes) fn address(&self, number: u8) -> String {
         let (net, last) = self.network.rsplit_once('.').unwrap();
         format!("{net}.{}", last.parse::<u8>().unwrap() * 16 + number)
@@ -91,7 +91,8 @@ impl Etcd {
         Target { host: self.address(number), port: 2379 }
     }
 
-    /// Starts the program of a member that belongs to that cluster.
+    /// Starts a member's etcd process with the given `--initial-cluster-state` and
+    /// `--initial-cluster`.
     pub(in crate::kubernetes) fn run(&mut self, number: u8, state: &str, cluster: &str) {
         let (crt, key) = self.certify(number);
         let client_url = format!("https://{}:2379", self.address(number));
@@ -114,21 +115,21 @@ impl Etcd {
         self.members.push((number, child));
     }
 
-    /// Ends a member's program, as if its machine had lost power.
+    /// Kills a member's process, simulating a power loss.
     pub(in crate::kubernetes) fn kill(&mut self, number: u8) {
         for (_, child) in self.members.extract_if(.., |(at, _)| *at == number).collect::<Vec<_>>().iter_mut() {
             let _ = child.kill().and_then(|()| child.wait());
         }
     }
 
-    /// Stops a member's program without ending it, or lets it go on.
+    /// Suspends (`SIGSTOP`) or resumes (`SIGCONT`) a member's process.
     pub(in crate::kubernetes) fn freeze(&self, number: u8, frozen: bool) {
         let (_, child) = self.members.iter().find(|(at, _)| *at == number).unwrap();
         let signal = if frozen { "-STOP" } else { "-CONT" };
         assert!(Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
     }
 
-    /// A client that may try these members, in this order.
+    /// Creates a client that tries the given members in order.
     pub(super) fn client(&self, members: &[u8]) -> Client {
         self.client_of(members.iter().map(|number| self.target(*number)).collect())
     }
@@ -144,7 +145,7 @@ impl Etcd {
         issue_for_link(self.text(file::ETCD_CA_CRT), key, terms, now_ms()).unwrap()
     }
 
-    /// Adds a member as kubeadm does, which does not start it; gives its id.
+    /// Adds a member without starting it, as kubeadm does, and returns its ID.
     pub(in crate::kubernetes) async fn add(&self, number: u8, learner: bool) -> String {
         let dialer = dialer(self.text(file::ETCD_CA_CRT), self.identity());
         let channel = client::connect(&dialer, &Destination::at(self.target(1))).await.unwrap();
@@ -157,7 +158,7 @@ impl Etcd {
             let codec = ProstCodec::<MemberAddRequest, MemberAddResponse>::default();
             match client.unary(tonic::Request::new(request), path, codec).await {
                 Ok(answer) => return format!("{:x}", answer.into_inner().member.unwrap().id),
-                // It wants to have seen all members for some seconds.
+                // etcd rejects the request until all members have been connected for a few seconds.
                 Err(status) if began.elapsed() > UP_WITHIN => panic!("not added: {status:?}"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(200)).await,
             }
@@ -174,14 +175,15 @@ impl Etcd {
         path
     }
 
-    /// A certificate for server, client and peer, as kubeadm makes two of.
+    /// Issues one certificate for server, client and peer use (kubeadm issues two), and returns the
+    /// certificate and key paths.
     fn certify(&self, number: u8) -> (PathBuf, PathBuf) {
         let ca = CertificateDer::from_pem_slice(self.text(file::ETCD_CA_CRT).as_bytes()).unwrap();
         let key = PrivateKeyDer::from_pem_slice(self.text(file::ETCD_CA_KEY).as_bytes()).unwrap();
         let issuer = Issuer::from_ca_cert_der(&ca, KeyPair::try_from(&key).unwrap()).unwrap();
         let mut params = rcgen::CertificateParams::default();
-        // Members call each other from 127.0.0.1, and etcd compares that with the caller's
-        // certificate.
+        // Members connect to each other from 127.0.0.1, and etcd checks that address against the
+        // peer's certificate.
         params.subject_alt_names =
             [self.address(number).as_str(), "127.0.0.1"].map(|at| SanType::IpAddress(at.parse().unwrap())).into();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];

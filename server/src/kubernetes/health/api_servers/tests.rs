@@ -7,7 +7,7 @@ fn judged(answers: Vec<Result<Readiness, Trouble>>, pods: &[StaticPod]) -> Strin
 }
 
 #[test]
-fn the_reason_is_that_of_the_worst_api_server_and_silence_is_unknown() {
+fn condition_reason_comes_from_worst_api_server() {
     let (ready, unready) = (|| Ok(Readiness::Ready), || Ok(Readiness::NotReady("etcd".into())));
     let (down, silent) = (|why: &str| Err(Trouble::NotServing(why.into())), || Err(Trouble::silence("GET")));
     assert_eq!(judged(vec![], &[]), "Unknown APIUnavailable");
@@ -19,7 +19,7 @@ fn the_reason_is_that_of_the_worst_api_server_and_silence_is_unknown() {
 }
 
 #[test]
-fn a_current_mirror_pod_is_evidence_only_for_an_api_server_without_a_route() {
+fn mirror_pod_status_is_used_for_unreachable_api_server() {
     let with_pod = |trouble: Trouble, change: fn(&mut StaticPod)| {
         let mut pod = mk_pod(COMPONENT, &[]);
         change(&mut pod);

@@ -16,14 +16,14 @@ pub(in crate::kubernetes::health) fn mk_pod(component: &str, command: &[&str]) -
     }))
 }
 
-/// Judges the scheduler's Lease at 01:00:00 by this server's clock.
+/// Evaluates the scheduler's Lease at 01:00:00 on this server's clock.
 fn scheduler(components: &mut Components, cluster: &Cluster, renewed: Option<&str>) -> String {
     let lease = renewed.map(|time| json!({ "spec": { "renewTime": format!("1970-01-01T{time}.000000Z") } }));
     summary(&components.of_lease(&mk_cluster().0, cluster, ELECTED[1], lease.as_ref(), 3_600_000))
 }
 
 #[test]
-fn a_lease_counts_by_its_renewals_whatever_the_clusters_clock_says() {
+fn lease_check_tolerates_cluster_clock_skew() {
     let cluster = mk_cluster().1;
     for (first, expected, second) in [
         ("00:59:58", "True LeaseRenewed", "01:00:00"),
@@ -39,7 +39,7 @@ fn a_lease_counts_by_its_renewals_whatever_the_clusters_clock_says() {
 }
 
 #[test]
-fn a_new_leader_keeps_a_recorded_failure_but_no_recorded_success() {
+fn new_leader_keeps_recorded_failure_but_not_success() {
     let mut cluster = mk_cluster().1;
     for (status, expected) in [(False, "False Earlier"), (True, "Unknown NotObserved")] {
         cluster.health.conditions.insert(SchedulerReady, Condition::new(status, "Earlier", ""));
@@ -48,7 +48,7 @@ fn a_new_leader_keeps_a_recorded_failure_but_no_recorded_success() {
 }
 
 #[test]
-fn a_missing_lease_is_a_failure_unless_the_component_is_absent_or_elects_no_leader() {
+fn missing_lease_fails_unless_component_does_not_need_one() {
     let judge = |cluster: &Cluster, static_pods| {
         scheduler(&mut Components { static_pods, ..Components::default() }, cluster, None)
     };
@@ -64,7 +64,7 @@ fn a_missing_lease_is_a_failure_unless_the_component_is_absent_or_elects_no_lead
 }
 
 #[test]
-fn a_joined_machine_needs_a_node_and_every_node_must_be_ready() {
+fn missing_or_unready_node_fails_nodes_ready() {
     let (state, cluster) = mk_cluster();
     let judge = |nodes: &[(&str, bool)]| {
         let node = |&(name, ready): &(&str, bool)| {
@@ -80,11 +80,11 @@ fn a_joined_machine_needs_a_node_and_every_node_must_be_ready() {
 }
 
 #[test]
-fn dns_needs_a_ready_endpoint_unless_the_cluster_never_had_the_add_on() {
+fn dns_requires_ready_endpoint_unless_never_installed() {
     let slices = |ready| [json!({ "endpoints": [{ "nodeName": "w1", "conditions": { "ready": ready } }] })];
     let (mut cluster, mut components) = (mk_cluster().1, Components::default());
     assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False Starting");
-    // An outage of the API changes neither what is starting nor what has been present.
+    // An API outage must not reset whether DNS is starting or was present before.
     cluster.health.conditions.insert(DnsReady, Condition::new(Unknown, "APIUnavailable", "timeout"));
     assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False Starting w1");
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });

@@ -6,7 +6,7 @@ use crate::kubernetes::{
     route::ConnectError,
 };
 
-/// Returns the conditions of quorum, alarms, members and space.
+/// Returns summaries of the quorum, alarm, member and space conditions.
 fn judge(observed: &Observed, change: impl FnOnce(&mut Cluster)) -> Vec<String> {
     let (state, mut cluster) = mk_cluster();
     change(&mut cluster);
@@ -26,7 +26,7 @@ fn status(report: &mut EtcdReport, member: usize) -> &mut MemberStatus {
 }
 
 #[test]
-fn each_fault_has_its_reason_and_names_its_member() {
+fn etcd_faults_report_reason_and_affected_member() {
     let unhealthy = |change: fn(&mut EtcdReport)| {
         let all = judge(&mk_report(change), |_| {});
         all.into_iter().filter(|it| !it.starts_with("True")).collect::<Vec<_>>().join(", ")
@@ -53,7 +53,7 @@ fn each_fault_has_its_reason_and_names_its_member() {
 }
 
 #[test]
-fn a_member_lacks_a_node_only_if_the_nodes_are_known() {
+fn member_without_node_is_reported_only_if_nodes_are_known() {
     let (state, cluster) = mk_cluster();
     let members =
         |nodes| summary(&conditions(&state, &cluster, &mk_report(|_| {}), &BTreeMap::new(), nodes)[&EtcdMembersReady]);
@@ -62,7 +62,7 @@ fn a_member_lacks_a_node_only_if_the_nodes_are_known() {
 }
 
 #[test]
-fn without_an_answer_the_quorum_is_lost_only_if_agents_find_a_majority_down() {
+fn quorum_is_lost_only_if_agents_report_majority_down() {
     let failed = |evidence: [Evidence; 3]| {
         let errors = (1..)
             .zip(evidence)
@@ -75,7 +75,7 @@ fn without_an_answer_the_quorum_is_lost_only_if_agents_find_a_majority_down() {
 }
 
 #[test]
-fn without_access_only_the_api_servers_show_the_quorum() {
+fn quorum_is_inferred_from_api_servers_without_etcd_access() {
     let unobserved = judge(&Observed::NoAccess, |_| {});
     assert!(unobserved[0] == "Unknown APIUnavailable" && unobserved[1..] == ["NotApplicable NoAccess"; 3]);
     for (status, message, expected) in [

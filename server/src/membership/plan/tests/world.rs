@@ -1,5 +1,5 @@
-//! A group that does what is planned, without a log or a wire: the real state, and a status as a
-//! leader would see it.
+//! A model Raft group that executes planned steps without a log or network. It uses the real state,
+//! and a status as a leader would see it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +44,7 @@ fn address(server: u64) -> String {
 }
 
 impl World {
-    /// A fleet whose founder has not registered.
+    /// Creates a fleet whose first server has not registered yet.
     pub(super) fn unregistered() -> Self {
         let mut state = State::default();
         let key = SealKey::from_bytes(&[7; 32]).unwrap();
@@ -54,21 +54,21 @@ impl World {
         Self { state, status, kept_up, certified, has_keys: true, silent }
     }
 
-    /// Server 1 leads alone.
+    /// Creates a fleet in which server 1 is the leader and only member.
     pub(super) fn founded() -> Self {
         let mut world = Self::unregistered();
         world.register(1);
         world
     }
 
-    /// The same with learners in the group.
+    /// Creates a fleet with server 1 as the leader and the given learners.
     pub(super) fn of_learners<const N: usize>(ids: [u64; N]) -> Self {
         let mut world = Self::founded();
         ids.into_iter().for_each(|id| world.joined(id));
         world
     }
 
-    /// Servers from 1 on, all voting and with keys; 1 leads.
+    /// Creates a fleet of voters that all hold the data keys. `ids` must start with 1, the leader.
     pub(super) fn of_voters<const N: usize>(ids: [u64; N]) -> Self {
         let mut world = Self::founded();
         for id in ids.into_iter().skip(1) {
@@ -85,7 +85,7 @@ impl World {
         plan(View { state, status, kept_up, certified, has_keys: *has_keys })
     }
 
-    /// Plans and takes steps until nothing is left to do.
+    /// Plans and runs steps until nothing is left to do.
     #[track_caller]
     pub(super) fn run(&mut self) {
         for _ in 0..100 {
@@ -120,7 +120,7 @@ impl World {
         self.done(RecordServer { server, key: digest(server), sealing_key, address, urls, version, knows, generation });
     }
 
-    /// A server that asks; its number is the next, which must be this one.
+    /// Submits a join request. `server` must be the next unused id.
     pub(super) fn applicant(&mut self, server: u64) {
         let token = format!("t{server}");
         self.done(CreateServerToken { id: token.as_str().into(), key_sha256: digest(server), ttl_ms: 1_000 });
@@ -147,7 +147,7 @@ impl World {
         self.approve(server);
     }
 
-    /// A learner in the group that has started.
+    /// Adds a learner that has been approved and has started.
     pub(super) fn joined(&mut self, server: u64) {
         self.approved(server);
         self.take(&Step::AddLearner { server, address: address(server) });
@@ -177,7 +177,7 @@ impl World {
         self.status.members.keys().copied().collect()
     }
 
-    /// What the leader sees of the others.
+    /// Updates the leader's view of the other servers' lag and responsiveness.
     fn see(&mut self) {
         let leader = self.status.id;
         for (id, member) in &mut self.status.members {
@@ -193,7 +193,8 @@ impl World {
         self.status.voters().collect()
     }
 
-    /// As consensus and the ledger would do it; what they would refuse changes nothing.
+    /// Runs a step as Raft and the state store would. A step that they would reject changes
+    /// nothing.
     pub(super) fn take(&mut self, step: &Step) {
         match step {
             Step::FinishJoint => self.status.joint = false,
@@ -217,7 +218,7 @@ impl World {
                 let epochs = self.state.fleet.iter().flat_map(|fleet| fleet.epochs.keys());
                 let keys: BTreeMap<u32, Bytes> = epochs.map(|epoch| (*epoch, Bytes(vec![2]))).collect();
                 let _ = self.state.apply_command(NOW_MS, HandDataKeys { server: *server, keys });
-                // With them it certifies itself.
+                // With the data keys, the server issues itself a voter's certificate.
                 self.certified.insert(*server);
             }
             Step::ResealSecrets => {
@@ -235,7 +236,7 @@ impl World {
             Step::StartEpoch => {
                 let epoch = self.state.fleet.as_ref().unwrap().epoch + 1;
                 let holders = self.state.epoch_holders();
-                // As the operation does.
+                // The real operation makes the same check.
                 if !holders.contains(&self.status.id) {
                     return;
                 }
@@ -253,7 +254,7 @@ impl World {
         }
     }
 
-    /// openraft refuses a voter that is no learner of the group.
+    /// Replaces the voters. Like openraft, rejects a voter that is not yet a member.
     fn change_voters(&mut self, voters: &BTreeSet<u64>) {
         if voters.iter().all(|id| self.status.members.contains_key(id)) {
             for (id, member) in &mut self.status.members {
@@ -266,7 +267,7 @@ impl World {
         voters.iter().filter(|id| !self.silent.contains(id) || **id == self.status.id).count()
     }
 
-    /// Takes a step that was planned, perhaps a moment ago, and checks what must hold of any.
+    /// Runs a planned, possibly stale, step and checks the invariants of every step.
     #[track_caller]
     pub(super) fn take_checked(&mut self, step: &Step) {
         let epoch = self.state.fleet.as_ref().unwrap().epoch;
@@ -280,7 +281,8 @@ impl World {
         self.state.servers.get(&id).is_some_and(|record| record.standing.is_removed())
     }
 
-    /// What must hold at any time: every voter can open every secret, and someone votes.
+    /// Checks that there is a voter, and that every Raft voter is recorded as a voter or as
+    /// removed.
     #[track_caller]
     pub(super) fn check(&self) {
         assert!(!self.voters().is_empty());
@@ -290,18 +292,18 @@ impl World {
         }
     }
 
-    /// Everybody answers and has kept up.
+    /// Makes every server responsive and up to date.
     pub(super) fn heal(&mut self) {
         self.silent.clear();
         self.status.joint = false;
         self.see();
-        // As the looks of some seconds would find it.
+        // A few seconds of observation would give this result.
         self.kept_up = self.status.members.keys().copied().collect();
     }
 
     #[track_caller]
     pub(super) fn check_settled(&mut self) {
-        // New members have kept up too, after a while.
+        // New members also catch up eventually.
         self.heal();
         self.run();
         let wanted = |standing| self.state.servers_that_are(standing).map(|record| record.id).collect::<BTreeSet<_>>();
@@ -313,7 +315,7 @@ impl World {
         assert!(!self.status.joint);
     }
 
-    /// Something that happens: operators, machines, the network.
+    /// Applies one user command, server failure or network event, chosen by `what` and `which`.
     #[track_caller]
     pub(super) fn action(&mut self, what: u8, which: u8) {
         let pick = |ids: Vec<u64>| ids.get(usize::from(which) % ids.len().max(1)).copied();
@@ -324,7 +326,7 @@ impl World {
             1 | 2 => drop(self.state.apply_command(NOW_MS, PromoteServer { server })),
             3 => drop(self.state.apply_command(NOW_MS, RemoveServer { server, force: false, reason: String::new() })),
             4 | 5 => self.kept_up.extend(self.status.members.keys()),
-            // A minority at most: with more, nothing could be planned anyway.
+            // Silence at most a minority; without a quorum nothing could be planned.
             6 if 2 * (before.0.len() - before.1 + 1) < before.0.len() => self.fall_silent(server),
             7 => self.answer(server),
             8 => self.hand_over(server),

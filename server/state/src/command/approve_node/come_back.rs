@@ -5,10 +5,12 @@ use crate::{
     state::Change,
 };
 
-/// The record from a backup that an approved machine continues with. It must be among the nodes
-/// that the machine replaces, have the place that the machine is approved for, not have proved its
-/// key since the restore, and be the node that the machine remembers being. Any other machine has
-/// not done what the record says, so it joins anew.
+/// Finds the record from a backup that an approved machine resumes as, if any.
+///
+/// The record must be among the nodes that the machine replaces, have the placement that the
+/// machine is approved for, have no verified key since the restore, and be the node that the
+/// machine reports as its previous identity. Any other machine has not done the recorded steps, so
+/// it joins from scratch.
 pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Placement) -> Option<NodeId> {
     let is_former = |node: &&Node| {
         let was = node.placement();
@@ -21,18 +23,18 @@ pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Pl
     found.next()
 }
 
-/// Merges a machine's new enrolment with its record from a backup. Keys and claims come from the
-/// enrolment; id, progress and place come from the record. So the machine does not join again a
-/// cluster that it is a member of.
+/// Merges a machine's new enrolment with its record from a backup. Keys and facts come from the
+/// enrolment; ID, progress and placement come from the record. The machine therefore does not
+/// rejoin a cluster of which it is already a member.
 pub(super) fn come_back(state: &mut State, new: &NodeId, old: &NodeId) {
     let Some(former) = state.take_node(old) else { return };
     go_on(state, new, former, "from the backup");
 }
 
-/// Merges a machine's new enrolment with the record of a removed node. Returns that node's id.
+/// Merges a machine's new enrolment with the record of a removed node. Returns that node's ID.
 pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) -> NodeId {
     let (id, cluster) = (former.id.clone(), led_cluster(&former));
-    // Since the removal, other machines in the queue may have enrolled with those keys.
+    // Other pending machines may have enrolled with those keys since the removal.
     former.identity.previous.retain(|key| state.node_of_key(key).is_none());
     go_on(state, new, former, "from before its removal");
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
@@ -65,8 +67,8 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     );
 }
 
-/// The old keys that the machine must not use again. Its current key is excluded: it may be the one
-/// in the backup.
+/// Returns the old keys that the machine must not use again. Its current key is excluded, because
+/// it may be the one in the backup.
 fn previous(enrolled: &Identity, former: &Identity) -> Vec<crate::Digest> {
     let old = former.previous.iter().filter(|key| **key != enrolled.key).copied();
     let mut keys: Vec<_> = old.collect();

@@ -14,8 +14,8 @@ use crate::{
 };
 
 impl Enrol {
-    /// Decides where the machine may go, and which token is redeemed. Changes nothing, so that a
-    /// refusal leaves no trace.
+    /// Determines the machine's approval status and placement, and the token to redeem. Does not
+    /// change the state, so that a rejected enrolment has no effect.
     pub(super) fn decide(&self, state: &State, context: Context, known: Option<&Node>) -> Result<Decision, Refusal> {
         let id = known.map_or(&self.candidate, |node| &node.id);
         let Some((token, key_sha256)) = &self.token else {
@@ -26,7 +26,7 @@ impl Enrol {
         };
         let has_used = record.used_by.contains(id);
         if has_used && known.is_some() {
-            // The machine has used this token before: it lost the answer, so this is not a second
+            // The machine has already used this token and lost the reply, so this is not a second
             // use.
             let named = self.with_a_name_now(state, record, id, context);
             let standing = named.unwrap_or_else(|| self.without_token(state, known));
@@ -34,8 +34,8 @@ impl Enrol {
         }
         check_token(record, context.now_ms)?;
         if has_used {
-            // The id belongs to a removed machine that used this token. If it were reused, the two
-            // uses could not be told apart.
+            // The ID belongs to a removed machine that used this token. Reusing it would make the
+            // two uses indistinguishable.
             return Err(Refusal::Exists { kind: "node".into(), name: id.to_string() });
         }
         let redeems = Some(token.clone());
@@ -45,8 +45,8 @@ impl Enrol {
         Ok(Decision { standing: self.standing_for(state, record, id)?, redeems, replaces: None })
     }
 
-    /// Admits a machine that waited for a usable name and has one now, if its token is still good.
-    /// Many machines get their host name only some time after they have booted.
+    /// Admits a machine that was pending for lack of a usable name and now has one, if its token is
+    /// still valid. Many machines get their host name only some time after they boot.
     fn with_a_name_now(
         &self,
         state: &State,
@@ -75,7 +75,8 @@ impl Enrol {
         let pool = check_fit(&self.facts, spec, token)?;
         let (cluster, name) = (token.cluster.clone(), token.node_name.clone());
         let suggestion = Suggestion { cluster: cluster.clone(), pool: pool.name.clone(), name };
-        // The same hardware with new keys is a planned re-join or a clone. An operator must decide.
+        // Known hardware with new keys is either a planned rejoin or a clone, so a user must
+        // decide.
         if !state.twins(&self.facts).is_empty() || own_node(state, token, &self.facts).is_some() {
             let home = home(state, &self.facts).filter(|home| {
                 let is_its_name = suggestion.name.is_none() || suggestion.name == home.name;
@@ -110,8 +111,9 @@ impl Enrol {
         Ok(Standing::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
     }
 
-    /// A worker's name under a pool token: the one that the operator listed for this hardware, or
-    /// else the one that the pool's `names:` gives. Without `names:` it is made from pool and id.
+    /// Chooses a worker's name under a pool token: the name listed for this hardware, or else the
+    /// one from the pool's `names:` pattern. Without `names:`, the name is built from the pool and
+    /// the node ID.
     fn free_name(&self, state: &State, token: &EnrolmentToken, pool: &Pool, id: &NodeId) -> Option<NodeName> {
         let mut listed = pool.nodes.iter().filter(|node| !node.selector.is_empty() && self.facts.fit(&node.selector));
         if let Some(node) = listed.find(|node| state.node_named(&token.cluster, &node.name).is_none()) {
@@ -143,7 +145,7 @@ impl Enrol {
         Standing::Pending { suggested, from: self.from.clone(), conflict: proved.or(conflict).or(named) }
     }
 
-    /// The note for an approver about a machine that seems to be a node from the backup.
+    /// Builds the note for an approver about a machine that appears to be a node from the backup.
     fn words_on_return(&self, record: &Node, what: &str) -> String {
         let key = if record.identity.previous.contains(&self.key) { "this very key" } else { "another key" };
         let (says, goes_on) = if self.facts.was_node == record.id.as_str() {
@@ -158,12 +160,11 @@ impl Enrol {
     }
 }
 
-/// The node that a machine is again, and its place, if the machine has lost its keys but kept the
-/// token that admitted it as that node. A token that is delivered by a private channel is as good
-/// as a key.
+/// Returns the former node and placement of a machine that lost its keys but still has the token
+/// that admitted it. A token delivered over a private channel is trusted like a key.
 ///
-/// The node must have been away for [`limits::NODE_AWAY_MS`]. An agent that only changes servers is
-/// back sooner, so a copy of its machine can't take its place meanwhile.
+/// The node must have been disconnected for [`limits::NODE_AWAY_MS`]. An agent that only switches
+/// servers reconnects sooner, so a clone cannot replace it in the meantime.
 pub(super) fn returns(
     state: &State,
     token: &EnrolmentToken,
@@ -182,15 +183,16 @@ pub(super) fn returns(
     Ok(Some((former.id.clone(), place.clone())))
 }
 
-/// The node that this token was made for and has admitted, if the hardware could be that node's.
+/// Returns the node that this token is bound to and has admitted, if the hardware facts could be
+/// that node's.
 fn own_node<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
     let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
     (node.enrolment_token.as_ref() == Some(&token.id) && crate::twins::are_alike(&node.facts, facts)).then_some(node)
 }
 
 impl State {
-    /// Why the token that a machine reports as refused does not admit it, as a sentence. For
-    /// operators only: a stranger must not learn which tokens exist.
+    /// Explains why the token that a machine reports as rejected does not admit it. Show this only
+    /// to users: an unapproved client must not learn which tokens exist.
     pub fn why_token_was_refused(&self, facts: &Facts) -> Option<String> {
         let id = match facts.refused_token.as_str() {
             "" => return None,
@@ -215,7 +217,8 @@ impl State {
     }
 }
 
-/// Checks that the token is meant for a machine like this one. Returns its pool.
+/// Checks that the machine matches the token's role, selector and node name. Returns the token's
+/// pool.
 fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -> Result<&'a Pool, Refusal> {
     let mismatch = |problem: String| Err(Refusal::TokenMismatch { token: token.id.clone(), problem });
     let Some(pool) = spec.pool(&token.pool) else {
@@ -254,22 +257,22 @@ fn check_token(token: &EnrolmentToken, now_ms: u64) -> Result<(), Refusal> {
     }
 }
 
-/// The token that decides: the one in the replicated state.
+/// Returns the token to validate, which is the one in the replicated state.
 #[cfg(not(feature = "planted-bug-split-redemption"))]
 fn as_decided(token: &EnrolmentToken) -> &EnrolmentToken {
     token
 }
 
-/// A planted bug, to show that the tests would catch it: the token as the proposer read it earlier,
-/// still unused. This splits redemption into a read and a write.
+/// Returns the token as the proposer read it earlier, still unused. This deliberate bug splits
+/// redemption into a read and a write, to verify that the tests detect it.
 #[cfg(feature = "planted-bug-split-redemption")]
 fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
     EnrolmentToken { used_by: Vec::new(), ..token.clone() }
 }
 
-/// The suggested place for a machine without a token: where its hardware was, unless the cluster
-/// file now names another place. A record from a backup comes first, because the machine should
-/// continue as that node.
+/// Suggests a placement for a machine without a token: the previous placement of its hardware,
+/// unless the cluster file now specifies another. A record from a backup takes precedence, because
+/// the machine should resume as that node.
 pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (home(state, facts), suggest(state, facts));
     let comes_back = state.twins(facts).iter().any(|(_, other)| !other.is_proven());
@@ -283,7 +286,8 @@ pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
     }
 }
 
-/// Where a node of this hardware is, or was before the fleet was restored.
+/// Returns the placement of a node with this hardware, preferring one that was restored from a
+/// backup.
 fn home(state: &State, facts: &Facts) -> Option<Suggestion> {
     let mut twins: Vec<&Node> = state.twins(facts).into_iter().map(|(_, other)| other).collect();
     twins.sort_by_key(|other| other.is_proven());
@@ -291,7 +295,8 @@ fn home(state: &State, facts: &Facts) -> Option<Suggestion> {
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })
 }
 
-/// The place that these claims select, as a suggestion for the approver. It grants nothing.
+/// Returns the placement whose selector matches these facts. This is only a suggestion for the
+/// approver and grants nothing.
 fn suggest(state: &State, facts: &Facts) -> Option<Suggestion> {
     let fits = |selector: &crate::facts::Selector| !selector.is_empty() && facts.fit(selector);
     state.clusters.values().find_map(|cluster| {

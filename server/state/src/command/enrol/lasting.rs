@@ -1,5 +1,5 @@
-//! A machine that has lost its keys, and has proved the lasting key of a worker, goes on as that
-//! worker: under its id, with its place and its jobs. Only its join is done anew.
+//! Re-enrolment by device key. A machine that lost its keys and proves a worker's device key
+//! resumes as that worker, with its ID, placement and jobs. Only the join is repeated.
 
 use super::Enrol;
 use crate::{
@@ -13,15 +13,15 @@ use crate::{
 };
 
 impl Enrol {
-    /// The worker whose lasting key this machine has proved, unless its identity key has a place or
-    /// was denied.
+    /// Returns the worker whose device key this machine has proved, unless the machine's identity
+    /// key is already approved or denied.
     pub(crate) fn worker<'a>(&self, state: &'a State) -> Option<&'a Node> {
         let worker = state.worker_of(&self.lasting_key?.key, &self.facts)?;
         state.node_of_key(&self.key).is_none_or(|known| known.waits_from().is_some()).then_some(worker)
     }
 
-    /// Lets the machine in as its worker, if that is due. `machine` is its id in the queue, or the
-    /// one that it would get there.
+    /// Re-admits the machine as its worker, if the conditions are met. `machine` is its ID in the
+    /// approval queue, or the ID that it would get there.
     pub(super) fn come_back(
         &self,
         state: &mut State,
@@ -42,8 +42,8 @@ impl Enrol {
     }
 }
 
-/// After a machine with a lasting key has enrolled: finds out who else has that key. `is_new`: it
-/// was not in the queue before.
+/// Looks for other machines with the device key of a machine that has just enrolled, to detect
+/// clones. `is_new` is true if the machine was not already pending.
 pub(super) fn look_for_others(state: &mut State, id: &NodeId, is_new: bool) {
     let Some(machine) = state.nodes.get(id).filter(|machine| machine.waits_from().is_some()) else {
         return state.bind_lasting_key(id);
@@ -54,7 +54,8 @@ pub(super) fn look_for_others(state: &mut State, id: &NodeId, is_new: bool) {
         let holder = node.id.clone();
         return state.note_copy(&holder, &format!("machine {id} has proved it on other hardware"));
     }
-    // An entry that asks again has outlived the boot of a later one, or the other has answered.
+    // If an existing entry enrols again while another entry is not being probed, two running
+    // machines have the key.
     let rival = state.waiting_with(&key).find(|other| !is_new && other.id != *id && other.probed_ms.is_none());
     if let Some(evidence) = rival.map(|rival| format!("machines {id} and {} have both proved it", rival.id)) {
         let holder = node.id.clone();
@@ -66,12 +67,12 @@ pub(super) fn look_for_others(state: &mut State, id: &NodeId, is_new: bool) {
     probed.into_iter().for_each(|other| state.probe(other));
 }
 
-/// The worker that a waiting machine is to be again now.
+/// Returns the worker that a pending machine can now be re-admitted as, if any.
 pub(super) fn due(state: &State, machine: &Node, now_ms: u64) -> Option<NodeId> {
     state.due_back(&machine.identity.lasting_key?.proved.key, &machine.facts, &machine.id, now_ms)
 }
 
-/// Lets a waiting machine in as that worker.
+/// Re-admits a pending machine as the given worker.
 pub(super) fn let_back(state: &mut State, machine: &NodeId, worker: &NodeId) {
     if let Some(entry) = leave_queue(state, machine) {
         let from = entry.waits_from().unwrap_or_default().to_owned();
@@ -104,7 +105,8 @@ fn go_on(state: &mut State, id: &NodeId, new: Identity, facts: Facts, from: &str
     Ok(())
 }
 
-/// The new keys as the next generation. Whoever shows the old ones later is a second machine.
+/// Builds the next identity generation from the new keys. Any later use of the old keys indicates a
+/// clone.
 fn succeeding(old: &Identity, new: Identity, now_ms: u64) -> Identity {
     let next = old.next.as_ref().map(|next| next.key);
     let mut previous: Vec<_> = old.previous.iter().copied().chain([old.key]).chain(next).collect();
@@ -113,7 +115,7 @@ fn succeeding(old: &Identity, new: Identity, now_ms: u64) -> Identity {
     Identity { generation: old.generation + 1, previous, lasting_key, ..new }
 }
 
-/// Nothing of its join is left on the machine.
+/// Clears the node's join progress, which the machine has lost.
 fn forget_join(node: &mut Node) {
     node.steps.clear();
     (node.observation, node.failure, node.failures) = (None, None, 0);

@@ -4,7 +4,7 @@ use crate::{
     record::{Node, Standing, Suggestion},
 };
 
-/// Checks that the approval queue has room for one more machine from that address.
+/// Checks that the approval queue has room for one more machine from the given address.
 pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     let (all, same) = state.index.queued(from);
     if all >= limits::PENDING_MAX {
@@ -17,7 +17,7 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Updates the suggested place of each waiting machine after a cluster file has changed.
+/// Updates the suggested placement of each pending machine after a cluster file has changed.
 pub(in crate::command) fn correct(state: &mut State) {
     let corrected = state.nodes.values().filter_map(|node| {
         let Standing::Pending { suggested, from, conflict } = &node.standing else { return None };
@@ -35,8 +35,8 @@ pub(in crate::command) fn correct(state: &mut State) {
     }
 }
 
-/// The place that the machine's token suggested, if that pool still exists. A token is an
-/// operator's explicit choice, so it wins over a selector.
+/// Returns the placement that the machine's token suggested, if that pool still exists. A token is
+/// a user's explicit choice, so it takes precedence over a selector.
 pub(super) fn by_token(state: &State, node: &Node, suggested: Option<&Suggestion>) -> Option<Suggestion> {
     let _token = node.enrolment_token.as_ref()?;
     suggested.filter(|to| state.clusters.get(&to.cluster).is_some_and(|it| it.spec.pool(&to.pool).is_some())).cloned()

@@ -1,6 +1,6 @@
-//! Machines that came back with their own token or their lasting key before their old stream was
-//! noticed as lost. They wait like a second machine, and are admitted once it is clear that the old
-//! node is gone.
+//! Handles machines that enrolled again, with their node's token or device key, before the loss of
+//! their old stream was detected. They stay pending and are admitted once the old node is known to
+//! be gone.
 
 use super::{admission::returns, lasting, take_place};
 use crate::{
@@ -9,13 +9,13 @@ use crate::{
     record::{Node, Placement, Standing},
 };
 
-/// Whether any waiting machine can be admitted now.
+/// Checks whether any pending machine can be re-admitted now.
 pub(in crate::command) fn is_due(state: &State, now_ms: u64) -> bool {
     let mut waiting = state.nodes.values().filter(|machine| waits(machine));
     waiting.any(|machine| lasting::due(state, machine, now_ms).is_some() || is_again(state, machine, now_ms).is_some())
 }
 
-/// Admits them, each in place of the node that it was.
+/// Re-admits each eligible pending machine in place of its former node.
 pub(in crate::command) fn let_back(state: &mut State, now_ms: u64) {
     let waiting: Vec<NodeId> =
         state.nodes.values().filter(|machine| waits(machine)).map(|machine| machine.id.clone()).collect();
@@ -47,7 +47,7 @@ fn waits(machine: &Node) -> bool {
     matches!(machine.standing, Standing::Pending { .. }) && machine.locked.is_none() && machine.probed_ms.is_none()
 }
 
-/// The node that a waiting machine was, and its place.
+/// Returns the former node and placement of a pending machine that has that node's token.
 fn is_again(state: &State, machine: &Node, now_ms: u64) -> Option<(NodeId, Placement)> {
     let token = machine.enrolment_token.as_ref().filter(|_| waits(machine))?;
     let token = state.enrolment_tokens.get(token).filter(|token| token.revoked_ms.is_none())?;

@@ -1,4 +1,4 @@
-//! A key of a node was used: a renewal takes effect, or a copy is noticed.
+//! Handles the use of a node's identity key: activates a renewed key, or detects a clone.
 
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
@@ -8,10 +8,11 @@ use crate::{
     state::Change,
 };
 
-/// How many keys of earlier generations are remembered, to detect a copied key.
+/// The number of keys from earlier generations that are kept to detect a copied key.
 pub(in crate::command) const PREVIOUS_KEPT: usize = 8;
 
-/// That key of the node was used.
+/// Records that the node used `key`. Activates the key if it is the node's next key, and locks the
+/// node if it is from an earlier generation.
 pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
     let node = state.node(id)?;
     node.check_unlocked()?;
@@ -22,8 +23,8 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
         return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
     }
     if node.identity.previous.contains(key) {
-        // A newer key has been used already. So this old one comes from a copy, or from a disk that
-        // was restored.
+        // A newer key has already been used, so this one comes from a clone or from a restored
+        // disk.
         let reason = "a key of an earlier generation was used again: the key was copied, or the disk was put back; then remove the node and approve \
                       its machine anew";
         let of_lasting_key = "a key of an earlier generation was used again: a second machine has its lasting key, or has copied \
@@ -50,8 +51,10 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
     Ok(())
 }
 
-/// Binds a lasting key in the firmware. That waits for the first use of the key that it has signed:
-/// if a thief has asked for both, the real machine then has an older key, and the node is locked.
+/// Binds a device key that is stored in firmware to the node.
+///
+/// This happens only on first use of the identity key that the device key signed. If an attacker
+/// requested both, the real machine then has an older key, which locks the node.
 fn bind(state: &mut State, id: &NodeId, proved: ProvedKey) -> Result<(), Refusal> {
     state.change_node(id, |node| node.identity.lasting_key = Some(proved.into()))?;
     state.bind_lasting_key(id);
@@ -71,8 +74,8 @@ fn succeed(identity: &mut Identity) -> u64 {
     if let Some(next) = identity.next.take() {
         let old = std::mem::replace(&mut identity.key, next.key);
         identity.previous.push(old);
-        // The kept keys cover five days. A machine with an older key is unknown to the fleet, and
-        // waits for an operator.
+        // The retained keys cover 5 days. A machine with an older key is unknown to the fleet and
+        // needs approval.
         if identity.previous.len() > PREVIOUS_KEPT {
             identity.previous.remove(0);
         }

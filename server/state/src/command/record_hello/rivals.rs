@@ -1,5 +1,5 @@
-//! Two machines or two agents with one key: a copied disk, an image of a machine that had joined, a
-//! thief.
+//! Detects two machines or two agents that share one key, because of a cloned disk, an image of a
+//! joined machine, or a stolen key.
 
 use muster_cluster::claim;
 
@@ -8,12 +8,12 @@ use crate::{
     record::Instances,
 };
 
-/// After an agent has taken its place back from another this often, it is no coincidence. Once is
-/// not enough: a hello that was applied late looks the same.
+/// The number of times that a displaced agent process may reconnect before the node is locked. Once
+/// is not enough, because a hello that was applied late looks the same.
 const RETURNS_MAX: u32 = 2;
 
-/// Refuses the key on other hardware while its own machine is attached. That machine continues, and
-/// the other enrols as a new machine.
+/// Rejects the node's key on different hardware while the original machine is connected. The
+/// original continues, and the clone enrols as a new machine.
 pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
@@ -23,8 +23,8 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     }
 }
 
-/// Locks the node if its key is used on other hardware and the right machine can't be told, or if
-/// two agents keep displacing each other.
+/// Locks the node if its key is used on different hardware and the original machine cannot be
+/// determined, or if two agents keep displacing each other.
 pub(super) fn notice(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {
@@ -45,8 +45,8 @@ pub(super) fn notice(state: &mut State, id: &NodeId, facts: &Facts, instance: u6
     Ok(())
 }
 
-/// Records which run of the agent has attached, and locks the node if two keep displacing each
-/// other. `hostname` is what the run claims; `None` if it is the node's.
+/// Records which agent process has connected, and locks the node if two keep displacing each other.
+/// `hostname` is the host name that the process reports, or `None` if it is the node's.
 pub(in crate::command) fn notice_instance(state: &mut State, id: &NodeId, hostname: Option<&str>, instance: u64) {
     let Some(node) = state.nodes.get_mut(id) else { return };
     let returns = node.instances.note(instance);

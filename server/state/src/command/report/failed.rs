@@ -10,7 +10,7 @@ use crate::{
     record::{Hold, JobKind, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role},
 };
 
-/// What the agent says of a failure.
+/// A failure as reported by the agent.
 pub(super) struct Failure<'a> {
     pub(super) cause: &'a str,
     pub(super) message: &'a str,
@@ -46,7 +46,7 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
         state.node_event(true, Reason::StepFailed, text, at.node);
     }
     doubtful.into_iter().for_each(|text| state.node_event(true, Reason::CertificateDoubted, text, at.node));
-    // A worker that failed concerns nobody else.
+    // A worker's failure affects no other node.
     let Some(Placement { cluster, .. }) = place.filter(|place| place.role == Role::ControlPlane) else { return };
     if needs_etcd {
         settle_etcd_permit(state, &cluster, at.node, false, failure.clean);
@@ -60,14 +60,14 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     state.refresh_cluster(&cluster);
 }
 
-/// Whether a retry resumes the step. A new join would need a reset, and the agent has either found
-/// that its etcd member votes, or could not prove that it does not.
+/// Checks whether a retry resumes the step instead of starting a new join. A new join would need a
+/// reset, which is unsafe because the node's etcd member is, or may be, a voter.
 fn is_resumed(at: &At<'_>, failure: &Failure<'_>) -> bool {
     at.kind.is_resumable() && !failure.clean
 }
 
-/// Whether kubeadm has refused a worker that came back only because its own Node from before the
-/// reboot still counts as Ready. That ends by itself, and is not counted.
+/// Checks whether kubeadm rejected a returning worker only because its Node from before the reboot
+/// is still Ready. This resolves itself and does not count as a failure.
 fn is_of_old_node(node: &Node, at: &At<'_>, failure: &Failure<'_>) -> bool {
     let is_early = |since_ms: u64| at.now_ms.saturating_sub(since_ms) < limits::OLD_NODE_PATIENCE_MS;
     node.returning_since_ms().is_some_and(is_early)
@@ -76,9 +76,9 @@ fn is_of_old_node(node: &Node, at: &At<'_>, failure: &Failure<'_>) -> bool {
         && failure.cause == Cause::NameTaken.to_string()
 }
 
-/// Whether another node of the pool has the same configuration failure. An error in the cluster
-/// file fails every machine of a pool alike, so it causes one event; each node's record still has
-/// it.
+/// Checks whether another node of the pool has the same configuration failure. An error in the
+/// cluster file fails every machine of a pool, so it causes only one event; each node's record
+/// still has it.
 fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
         let failure =
@@ -90,8 +90,8 @@ fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
-/// A warning if the join failed although the token's only request was approved. That request may
-/// have been somebody else's, and the kubelet's own came too late.
+/// Returns a warning if the join failed although the token's only CSR was approved. That CSR may
+/// have come from an attacker, with the kubelet's own arriving too late.
 fn doubtful(node: &Node) -> Option<String> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it =
@@ -105,8 +105,8 @@ fn doubtful(node: &Node) -> Option<String> {
 }
 
 fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
-    // A step after the join is retried without a reset: a member must never be reset for it.
-    // Waiting for a Ready Node has no limit on attempts.
+    // A step after the join is retried without a reset, which must never happen to a cluster
+    // member. Waiting for a Ready Node has no limit on attempts.
     let rule = if count >= limits::ATTEMPTS_MAX && at.kind != JobKind::WaitReady {
         Rule::StopAndAsk
     } else if at.kind.follows_join() {
@@ -132,12 +132,12 @@ fn forget_attempt(node: &mut Node) {
     node.steps.clear();
     node.bootstrap_token = None;
     node.observation = None;
-    // The next attempt is judged again.
+    // Evaluate the preflight report again before the next attempt.
     node.preflight_passed = false;
     node.preflight_judged = 0;
 }
 
-/// Frees the init permit after a reported reset. Without such a report, only an operator can free
+/// Releases the init permit after a reported reset. Without such a report, only a user can release
 /// it.
 fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &At<'_>) {
     let record = state.clusters.get_mut(cluster).filter(|record| !record.initialised);

@@ -4,7 +4,7 @@ use crate::{
     record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role},
 };
 
-/// A step is done: lets go on who waited for it.
+/// Records a successful join step and unblocks the nodes that were waiting for it.
 pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     if at.kind == JobKind::WaitReady {
@@ -34,7 +34,7 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
         let votes = members.iter().any(|member| member.name == place.name.as_str() && !member.learner);
         settle_etcd_permit(state, &place.cluster, at.node, votes, false);
     } else if !matches!(at.kind, JobKind::Adopt | JobKind::JoinFinish) {
-        // After those two the leader has another control plane to observe.
+        // After `Adopt` or `JoinFinish`, the leader has another control plane to observe.
         return;
     }
     state.refresh_cluster(&place.cluster);
@@ -58,8 +58,9 @@ fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     state.end_pause(cluster, crate::PauseReason::MayExist);
 }
 
-/// Frees the permit if there is evidence that its holder is an etcd voter. Otherwise asks for fresh
-/// evidence. `abandoned` means that the machine was reset, so whatever it left in etcd is useless.
+/// Releases the `etcd-join` permit if its holder is known to be an etcd voter, and otherwise
+/// requests a fresh member list. `abandoned` means that the machine was reset, so any member that
+/// it left in etcd is useless.
 pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let is_elsewhere = record.spec.has_external_etcd();

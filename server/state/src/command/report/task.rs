@@ -18,8 +18,8 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
     }
 }
 
-/// The job of a snapshot has ended. It counts as a failure unless a server has stored the snapshot.
-/// It is hourly work, so only the first failure in a row is an event.
+/// Handles the end of an etcd snapshot job, which counts as failed unless a server has stored the
+/// snapshot. Snapshots run hourly, so only the first consecutive failure causes an event.
 fn end_snapshot(state: &mut State, cluster: &ClusterId, job: &Job, id: &str) {
     let Some(snapshots) = state.clusters.get_mut(cluster).map(|cluster| &mut cluster.snapshots) else { return };
     if snapshots.pending.take_if(|key| key.id == id).is_none() {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::{CommandEnvelope, State};
 
-/// It is counted here, not by serde_json, and to the byte.
+/// Asserts that `Counter` computes the exact length without falling back to serde_json.
 fn check(what: &impl Serialize) {
     let json = serde_json::to_string(what).unwrap();
     assert_eq!(what.serialize(Counter).unwrap().bytes, json.len(), "{json}");
@@ -20,20 +20,20 @@ fn golden(folder: &str, prefix: &str) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn every_stored_command_and_snapshot_is_as_long_as_serde_json_writes_it() {
+fn golden_commands_and_snapshots_match_serde_json_length() {
     golden("command", "").iter().for_each(|json| check(&serde_json::from_slice::<CommandEnvelope>(json).unwrap()));
     golden("", "snapshot-").iter().for_each(|json| check(&State::from_snapshot(json).unwrap()));
 }
 
 #[test]
-fn every_character_and_every_length_of_a_number_is_counted() {
+fn all_characters_and_number_lengths_are_counted() {
     ('\0'..'\u{2100}').for_each(|character| check(&character.to_string()));
     (0..19).map(|power| 10_i64.pow(power)).for_each(|round| check(&[round, round - 1, -round, 1 - round]));
     check(&(u64::MAX, i64::MIN, u32::MAX, i32::MIN, u16::MAX, i16::MIN, u8::MAX, i8::MIN));
 }
 
 #[test]
-fn a_shape_that_records_do_not_have_is_left_to_serde_json() {
+fn unsupported_types_fall_back_to_serde_json() {
     assert_eq!(bytes_of(&(1.5, 'c', 7_u128)), r#"[1.5,"c",7]"#.len() as u64);
 }
 
@@ -65,7 +65,7 @@ fn shapes() -> impl Strategy<Value = Shape> {
 
 proptest! {
     #[test]
-    fn any_nested_value_is_as_long_as_serde_json_writes_it(shape in shapes()) {
+    fn nested_values_match_serde_json_length(shape in shapes()) {
         check(&shape);
     }
 }

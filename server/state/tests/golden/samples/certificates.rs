@@ -1,4 +1,4 @@
-//! The certificates of control planes.
+//! Samples for control plane certificates.
 
 use muster_state::{CommandEnvelope, Reply, command::RecordHello};
 
@@ -10,7 +10,7 @@ fn report(facts: muster_state::facts::Facts) -> RecordHello {
     hello(&"03node".into(), facts, START_MS + 80 * DAY_MS, &["kube-scheduler"])
 }
 
-/// A sample of each command for certificates of control planes.
+/// Returns samples of the commands for control plane certificates.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     vec![
         ("RecordHello-control-plane", plain(report(world::facts(3)))),
@@ -19,12 +19,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![("RenewCertificates", Reply::RenewCertificates(()))]
 }
 
-/// A control plane reports its certificates, and an operator asks for new ones.
+/// Adds a control plane's certificate report and a renewal request.
 pub(super) fn add_to(world: &mut World) {
     world.done(report(world.node(&"03node".into()).facts.clone()));
     world.done(ask(true));

@@ -1,4 +1,4 @@
-//! What brings a cluster in that exists already.
+//! Samples for importing existing clusters.
 
 use muster_state::{
     CommandEnvelope, Reply, SecretName,
@@ -9,7 +9,7 @@ use muster_state::{
 use super::{plain, rotating};
 use crate::world;
 
-/// Every command with credentials in it.
+/// Returns samples of the commands that contain cluster credentials.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let brought = CreateCluster { workers_only: "no keys".into(), ..world::brought("c3") };
     let bearer = Credentials { user: String::new(), not_after_ms: None, ..world::credentials(2) };
@@ -22,7 +22,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![("SetCredentials", Reply::SetCredentials(()))]
 }

@@ -1,4 +1,4 @@
-//! Manifests, and client certificates for clusters.
+//! Samples for manifests and cluster client certificates.
 
 use muster_state::{
     CommandEnvelope, Digest, NodeName, Reply, SecretName,
@@ -9,7 +9,6 @@ use super::{plain, rotating};
 use crate::kubectl::{ann, applied, certificate, manifests};
 use crate::world::{DAY_MS, START_MS, World};
 
-/// Every command of them.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let failed = applied(Applied::Manifests { revision: 1, problem: Some("403".into()) });
     let resealed = rotating::resealed(SecretName::Manifests("c1".into()));
@@ -32,7 +31,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("IssueKubeletCertificate", Reply::IssueKubeletCertificate(NodeName::parse("w1").unwrap())),
@@ -42,7 +40,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     ]
 }
 
-/// Gives a cluster manifests, and an operator a certificate for it.
+/// Adds manifests to a cluster and issues a client certificate for it to a user.
 pub(super) fn add_to(world: &mut World) {
     world.done(manifests(1));
     world.done(ann());

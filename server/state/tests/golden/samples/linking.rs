@@ -1,4 +1,4 @@
-//! What comes from a link to a cluster's API.
+//! Samples for the data that the leader records through its link to a cluster's API.
 
 use std::collections::BTreeMap;
 
@@ -49,8 +49,7 @@ fn learner() -> WatchedMember {
     }
 }
 
-/// What is stored of etcd: its members with everything that may be known of them, and the permit
-/// that waits for it.
+/// Returns a fully populated etcd view, and a permit that waits for an etcd observation.
 pub(in crate::golden) fn etcd() -> (EtcdView, Permit) {
     let view = EtcdView {
         members: vec![learner()],
@@ -69,7 +68,7 @@ pub(in crate::golden) fn etcd() -> (EtcdView, Permit) {
     (view, permit)
 }
 
-/// A certificate request that is held.
+/// Returns a certificate signing request that is on hold.
 pub(in crate::golden) fn held() -> JudgedRequest {
     JudgedRequest {
         uid: "u-1".into(),
@@ -82,7 +81,7 @@ pub(in crate::golden) fn held() -> JudgedRequest {
     }
 }
 
-/// Every command on etcd's members.
+/// Returns samples of the etcd membership commands.
 fn etcd_commands() -> Vec<(&'static str, CommandEnvelope)> {
     let cluster = || "c1".into();
     let observe = |seen| plain(ObserveEtcd { cluster: cluster(), after: 12, seen });
@@ -98,7 +97,7 @@ fn etcd_commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Every command of the link.
+/// Returns samples of the commands that a cluster link proposes.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let seen = ApiNode { uid: "uid-1".into(), ready: true, message: String::new(), kubelet_version: "v1.36.2".into() };
     let nodes = BTreeMap::from([(name("w1"), Some(seen)), (name("w2"), None)]);
@@ -149,13 +148,12 @@ fn health() -> RecordHealth {
     record
 }
 
-/// Gives a cluster a link and a condition.
+/// Adds a link status and a health condition to a cluster.
 pub(super) fn add_to(world: &mut World) {
     world.done(conditions::link(LinkCondition::Connected, "connected through the agent of cp1"));
     world.done(health());
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("RecordLink", Reply::RecordLink(())),
@@ -176,7 +174,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     ]
 }
 
-/// What becomes of bootstrap tokens.
+/// Returns samples of the bootstrap token commands.
 fn tokens() -> Vec<(&'static str, CommandEnvelope)> {
     let tokens = |to| plain(MoveTokens { cluster: "c1".into(), tokens: vec!["b1".into()], to });
     vec![

@@ -1,4 +1,4 @@
-//! Upgrades of Kubernetes, drains and reboots.
+//! Samples for Kubernetes upgrades, drains and reboots.
 
 use muster_cluster::{
     drain::{Drain, Drained, DrainedNode, PodsLeft},
@@ -16,7 +16,7 @@ use crate::{
     world::{START_MS, World},
 };
 
-/// A sample of each command for maintenance.
+/// Returns samples of the maintenance commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let mut with_files = upgrade(&["v1.37.0"]);
     let (name, url) = ("kubeadm".into(), "https://files.example/kubeadm".into());
@@ -44,7 +44,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("UpgradeCluster", Reply::UpgradeCluster(())),
@@ -58,7 +57,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     ]
 }
 
-/// Gives a cluster an upgrade that is paused, and a node a wish and an earlier turn.
+/// Adds a paused upgrade to a cluster, and a drain request and a past reboot to a node.
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(Steering::Pause));

@@ -1,13 +1,13 @@
-//! Why commands are refused.
+//! Samples of every `Refusal` variant.
 
 use muster_state::{Phase, Refusal, version::Version};
 
 use crate::world::name;
 
-/// How many refusals there are: as many as arms of [`variant`].
+/// Number of `Refusal` variants; must equal the number of arms in [`variant`].
 pub(in crate::golden) const REFUSALS: usize = 38;
 
-/// Its name as it is stored; a new refusal does not compile before it has a line here.
+/// Returns the stored variant name. The exhaustive match forces an update when a variant is added.
 pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
     match refusal {
         Refusal::NotFound { .. } => "NotFound",
@@ -51,7 +51,7 @@ pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
     }
 }
 
-/// Every refusal.
+/// Returns a sample of every `Refusal` variant.
 pub(in crate::golden) fn refusals() -> Vec<Refusal> {
     let problem = || "it does not fit".to_owned();
     vec![

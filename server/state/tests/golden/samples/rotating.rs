@@ -1,4 +1,4 @@
-//! Commands that put one key or certificate in the place of another.
+//! Samples for key and certificate rotation.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ pub(super) fn resealed(name: SecretName) -> Resealed {
     Resealed { name, seen: digest(5), secret: SealedSecret { revision: 1, sealed } }
 }
 
-/// Other authorities, whose keys have that revision.
+/// Returns a command that rotates the fleet's CAs to keys with the given revision.
 pub(crate) fn rotate(revision: u64) -> RotateAuthorities {
     RotateAuthorities {
         root: Bytes(vec![11]),
@@ -29,7 +29,7 @@ pub(crate) fn rotate(revision: u64) -> RotateAuthorities {
     }
 }
 
-/// Every command that rotates.
+/// Returns samples of the rotation commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let names = [
         SecretName::FleetKey("root".into()),

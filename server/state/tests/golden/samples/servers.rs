@@ -1,4 +1,4 @@
-//! Commands about Muster's own servers, and a fleet that has some.
+//! Samples for the management of Muster's own servers.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use muster_state::{
 use super::{certificate, plain};
 use crate::world::{self, World, digest};
 
-/// Every command about servers.
+/// Returns samples of the server management commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let remove = RemoveServer { server: 2, force: true, reason: "it burned".into() };
     let unasked = RequestServer { token: None, knows: FIRST, ..world::request_server(2, None) };
@@ -37,7 +37,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Two voters and a learner, one that was removed, one that waits.
+/// Populates the fleet with 2 voters, a learner, a removed server and a pending server.
 pub(super) fn join(world: &mut World) {
     world.done(world::record_server(1));
     world.voter(2);

@@ -1,4 +1,4 @@
-//! Snapshots of etcd, and the control plane that is restored from one.
+//! Samples for etcd snapshots and for restoring a control plane from one.
 
 use muster_state::{
     CommandEnvelope, Reply, SecretName,
@@ -10,7 +10,7 @@ use super::{plain, rotating};
 use crate::snapshots::{begin, id, record};
 use crate::world::{self, World};
 
-/// A sample of each command for snapshots of etcd.
+/// Returns samples of the etcd snapshot commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let release = ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/operator/ann".into() };
     let resealed = rotating::resealed(SecretName::SnapshotKey("c1".into(), id(1)));
@@ -26,7 +26,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("BeginSnapshot", Reply::BeginSnapshot(())),
@@ -37,7 +36,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     ]
 }
 
-/// Gives a cluster one snapshot, and one that is asked for.
+/// Adds one completed and one requested etcd snapshot to a cluster.
 pub(super) fn add_to(world: &mut World) {
     world.done(begin(1));
     world.done(record(1, 1_000));

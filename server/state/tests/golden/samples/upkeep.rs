@@ -1,4 +1,4 @@
-//! Checks that what was set is still so, and versions that are followed.
+//! Samples for drift correction and for tracking a cluster's Kubernetes version.
 
 use muster_cluster::upkeep::MachineSettings;
 use muster_state::{
@@ -18,7 +18,7 @@ fn follow(revision: u64) -> FollowVersion {
     FollowVersion { cluster: "c1".into(), revision, version: "v1.36.3".into() }
 }
 
-/// A sample of each command for keeping what was set.
+/// Returns samples of the drift correction commands.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let kept = RecordKept { cluster: "c1".into(), nodes: mk_relabel().nodes, set_again: "labels of cp1".into() };
     vec![
@@ -29,7 +29,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     ]
 }
 
-/// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("FollowVersion", Reply::FollowVersion(())),
@@ -39,7 +38,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     ]
 }
 
-/// Lets a cluster follow its control planes, and gives a node the times of its checks and one that has ended.
+/// Updates a cluster's version to that of its control planes, and adds a drift check time and a
+/// finished drift check job to a node.
 pub(super) fn add_to(world: &mut World) {
     world.done(follow(world.state.clusters[&"c1".into()].revision));
     world.state.nodes.values_mut().take(1).for_each(|node| node.upkeep.labels_ms = world.now_ms);

@@ -1,4 +1,4 @@
-//! What is never decided about etcd's members, whatever happens.
+//! Invariants of etcd membership changes.
 
 use muster_state::{
     State,
@@ -6,7 +6,7 @@ use muster_state::{
     record::{Cluster, EtcdRemoval, PermitKind},
 };
 
-/// Looks at every decision between the state before a command and the state after.
+/// Checks every member removal and permit grant that a command decided.
 #[track_caller]
 pub(super) fn check_step(before: &State, after: &State) {
     for (id, cluster) in &after.clusters {
@@ -21,8 +21,8 @@ pub(super) fn check_step(before: &State, after: &State) {
     }
 }
 
-/// By the state it was decided in: an operator may do what etcd survives, Muster only clears up
-/// after a join.
+/// Returns whether a removal was allowed in the previous state. A user may remove any member if
+/// quorum survives; Muster only removes the learner left by a failed join.
 fn is_allowed(was: &Cluster, removal: &EtcdRemoval) -> bool {
     let Some(view) = was.etcd.as_ref().filter(|view| view.problem.is_none()) else { return false };
     let Some(watched) = view.member(&removal.member) else { return false };
@@ -35,7 +35,8 @@ fn is_allowed(was: &Cluster, removal: &EtcdRemoval) -> bool {
     over && watched.member.learner && watched.member.name.is_empty() && watched.member.peer_urls.iter().any(own)
 }
 
-/// Nobody joins etcd while somebody is taken out of it, or while its own old member is listed.
+/// Checks that no node joins etcd during a member removal, or while its own old member is still
+/// listed.
 fn check_grant(after: &State, was: &Cluster, cluster: &Cluster) {
     let (old, new) = (was.permit(PermitKind::EtcdJoin), cluster.permit(PermitKind::EtcdJoin));
     let Some(holder) = new.holder.as_ref().filter(|_| new.grants > old.grants) else { return };

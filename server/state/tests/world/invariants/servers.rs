@@ -1,4 +1,4 @@
-//! What holds of Muster's own servers, whatever was asked.
+//! Invariants of the records of Muster's own servers.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use muster_state::{
     record::{ServerRecord, ServerStanding},
 };
 
-/// All that must hold of one state.
+/// Checks the server invariants of a single state.
 #[track_caller]
 pub(super) fn check(state: &State) {
     let mut keys = BTreeSet::new();
@@ -29,15 +29,15 @@ pub(super) fn check(state: &State) {
     check_epochs(state);
 }
 
-/// Only voters have copies of data keys, and what a server was ever given is remembered as long as
-/// it matters.
+/// Checks that only voters hold copies of data keys, that `knew_epoch` covers every key that a
+/// server holds, and that every secret can be decrypted.
 fn check_epochs(state: &State) {
     let Some(fleet) = &state.fleet else { return };
     assert_eq!(fleet.epochs.keys().next_back(), Some(&fleet.epoch));
     for (epoch, copies) in &fleet.epochs {
         assert!(!copies.is_empty(), "nobody can open epoch {epoch}");
         for holder in copies.keys() {
-            // The founder is not known before it registers.
+            // The founder has no record until it registers.
             let Some(server) = state.servers.get(holder) else { continue };
             assert_eq!(server.standing, ServerStanding::Voter, "server {holder} has the data key of epoch {epoch}");
             assert!(server.knew_epoch >= *epoch);
@@ -53,7 +53,7 @@ fn holds_any(state: &State, server: u64) -> bool {
     state.fleet.iter().flat_map(|fleet| fleet.epochs.values()).any(|copies| copies.contains_key(&server))
 }
 
-/// All that must hold between the state before a command and the state after.
+/// Checks the server invariants of a state transition.
 #[track_caller]
 pub(super) fn check_step(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
     assert!(after.last_server >= before.last_server);
@@ -62,7 +62,7 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], enve
     for (id, is) in &after.servers {
         match before.servers.get(id) {
             Some(was) => check_server(was, is, envelope),
-            // The founder may register after others have asked.
+            // The founder may register after other servers have requested to join.
             None if is.token.is_none() => assert!(holds_any(before, *id), "{id} is no founder"),
             None => assert!(*id > before.last_server && !holds_any(before, *id), "number {id} was used before"),
         }
@@ -73,7 +73,7 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], enve
             let epochs = state.fleet.iter().flat_map(|fleet| fleet.epochs.values());
             epochs.filter_map(|copies| copies.get(id).cloned()).collect()
         };
-        // A gravestone that is forgotten concerns nobody.
+        // Pruning a tombstone needs no change notification.
         let gone = before.servers.get(id).is_some_and(|was| was.standing.is_removed()) && shown(after).is_none();
         let differs = shown(before) != shown(after) || copies(before) != copies(after);
         assert!(gone || !differs || changes.contains(&Change::Server(*id)), "{envelope:?} changed {id}; nobody wakes");

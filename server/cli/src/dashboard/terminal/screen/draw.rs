@@ -13,15 +13,15 @@ use crate::dashboard::machines::Kind;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
 use crate::dashboard::terminal::{access, fleet, help, machine, needs, time};
 
-/// The most lines for the warning that the data may be out of date.
+/// Maximum number of lines for the stale-data warning.
 const DOUBT: usize = 3;
-/// From this height on the first page has the first problem below the sentence.
+/// Minimum terminal height at which the overview shows the first problem below the summary.
 const TALL: u16 = 20;
-/// From this width on a machine has two columns.
+/// Minimum terminal width at which the machine page has two columns.
 const WIDE: u16 = 140;
-/// From this height on the first page has a small picture of all machines.
+/// Minimum height at which the overview includes a small tile view.
 const STRIP_FROM: u16 = 16;
-/// How many log lines are shown below the rest of a machine's page.
+/// Number of log lines shown on a machine's page.
 const LOG_TAIL: usize = 12;
 
 impl Screen {
@@ -126,7 +126,7 @@ impl Screen {
         Line::from(spans)
     }
 
-    /// Lists the keys that apply now.
+    /// Renders the footer, which lists the keys available on the current page.
     fn foot(&self) -> Line<'static> {
         let mut keys: Vec<(&str, &str)> = match self.place {
             _ if self.is_typing => vec![("Enter", "keep"), ("Esc", "all machines")],

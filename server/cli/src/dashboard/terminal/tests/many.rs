@@ -1,4 +1,4 @@
-//! Many machines at once: their picture.
+//! Tests of the tile view.
 
 use ratatui::style::Modifier;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::dashboard::tests::mk_racked;
 
 #[test]
-fn two_thousand_machines_fit_a_small_terminal_and_the_one_that_failed_is_found() {
+fn failed_machine_is_findable_among_2000_tiles() {
     let mut nodes: Vec<Node> = (0..2000).map(|at| mk_racked(at, &format!("r{}", at / 40 + 1), at % 40)).collect();
     nodes[1999].set_phase(muster_proto::enrolment::v1::Phase::Failed);
     let mut seat = mk_seat(nodes, (80, 24));
@@ -24,7 +24,7 @@ fn two_thousand_machines_fit_a_small_terminal_and_the_one_that_failed_is_found()
 }
 
 #[test]
-fn an_old_screen_is_grey_and_says_from_when_it_is() {
+fn stale_screen_is_dimmed_and_shows_timestamp() {
     let mut seat = mk_seat([mk_node(1, "Ready")], (80, 24));
     let is_grey = |seat: &mut Seat| {
         seat.refresh();

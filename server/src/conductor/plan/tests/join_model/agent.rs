@@ -32,7 +32,7 @@ pub(super) struct Agent {
     process: Option<Process>,
 }
 
-/// What a crash takes away.
+/// The agent's in-memory state, which is lost in a crash.
 struct Process {
     decider: Decider,
     executor: Kubeadm,
@@ -134,7 +134,8 @@ impl Agent {
         });
     }
 
-    /// Builds a payload whose configuration names the bootstrap token, where the real one does.
+    /// Builds a payload whose configuration contains the bootstrap token for the same steps as the
+    /// real payload.
     fn open(&mut self, key: &Key) -> Input {
         let kind = self.process().decider.instruction().unwrap().step(key).unwrap().kind;
         let token = {
@@ -181,7 +182,7 @@ impl Agent {
         });
     }
 
-    /// Applies a report. The server acknowledges it even if the state refuses it.
+    /// Applies a report. The server acknowledges it even if the state machine rejects it.
     fn send(&self, report: Report) -> Input {
         let acknowledged = Input::Acknowledged(report.sequence);
         let command = wire::report::parse(self.machine.node(), muster_agent::wire::report(report)).unwrap();

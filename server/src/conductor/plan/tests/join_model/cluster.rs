@@ -11,12 +11,12 @@ use super::Scenario;
 
 pub(super) const ETCD_MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
 pub(super) const ETCD_KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
-/// Holds the ID of the member whose data it is.
+/// The path of the etcd database. In the model it contains the id of the member that owns the data.
 pub(super) const ETCD_DATA: &str = "/var/lib/etcd/member/db";
 pub(super) const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
 pub(super) const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 pub(super) const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
-/// Holds the ID of the bootstrap token.
+/// The path of the kubelet's bootstrap kubeconfig. In the model it contains the bootstrap token id.
 pub(super) const BOOTSTRAP_CONF: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 
 const PEM: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n\
@@ -25,28 +25,28 @@ const PEM: &str = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\
 /// How long a Node stays Ready after its kubelet has stopped, in milliseconds.
 const NODE_GRACE_MS: u64 = 40_000;
 
-/// The order of kubeadm's phases, and how Muster calls them.
+/// The order of kubeadm's join phases, and how Muster invokes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kubeadm {
-    /// 1.34: three calls. The kubelet bootstraps after the etcd join.
+    /// kubeadm 1.34: 3 invocations. The kubelet bootstraps after the etcd join.
     Phased,
-    /// 1.33: the same order in one call.
+    /// kubeadm 1.33: one invocation. The kubelet bootstraps after the etcd join.
     Whole,
-    /// Up to 1.32: one call. The kubelet bootstraps before the etcd join.
+    /// kubeadm 1.32 and earlier: one invocation. The kubelet bootstraps before the etcd join.
     KubeletFirst,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// The agent is killed. kubeadm runs on until the next agent ends it.
+    /// The agent is killed. kubeadm keeps running until the restarted agent terminates it.
     AgentCrash,
     /// Everything on the machine stops, and files that were not flushed are lost.
     PowerLoss,
     /// All Muster servers are down for longer than kubeadm's timeouts.
     ServerOutage,
-    /// The running call of kubeadm fails, or else the next one.
+    /// The running kubeadm invocation fails, or the next one if none is running.
     KubeadmFailure,
-    /// The machine cannot reach the other control planes for longer than the guard retries.
+    /// The machine cannot reach the other control planes for longer than the reset guard retries.
     EtcdUnreachable,
 }
 
@@ -60,15 +60,15 @@ pub(super) struct Member {
     pub(super) machine: usize,
     pub(super) learner: bool,
     pub(super) started: bool,
-    /// A promotion was requested. It commits even if kubeadm has exited.
+    /// Whether a promotion was requested. It commits even if kubeadm has exited.
     pub(super) promoting: bool,
 }
 
-/// A joining machine. Times are those of [`World::now_ms`].
+/// The state of a joining machine. Times use the clock of [`World::now_ms`].
 #[derive(Default)]
 pub(super) struct MachineState {
     pub(super) files: BTreeMap<String, Vec<u8>>,
-    /// The files that a power loss would take.
+    /// The files that would be lost in a power failure.
     pub(super) unflushed: BTreeSet<String>,
     pub(super) off_until_ms: u64,
     pub(super) agent_down_until_ms: u64,
@@ -101,7 +101,7 @@ pub(super) struct Model {
     pub(super) world: World,
     pub(super) scenario: Scenario,
     pub(super) members: Vec<Member>,
-    /// The joining machines, by number. The first control planes never fail.
+    /// The joining machines, by index. The initial control planes never fail.
     pub(super) machines: BTreeMap<usize, MachineState>,
     pub(super) points: usize,
     pub(super) trace: Vec<String>,
@@ -145,7 +145,7 @@ impl Model {
         self.trace.push(format!("{:5} cp{at} {text}", self.world.now_ms / 1000));
     }
 
-    /// Passes a point on a machine, and injects the faults that are scheduled for it.
+    /// Passes an injection point on machine `at` and injects the faults scheduled for it.
     pub(super) fn point(&mut self, at: usize, name: &str) {
         let (number, now_ms) = (self.points, self.world.now_ms);
         self.points += 1;
@@ -208,7 +208,7 @@ impl Model {
         voters().filter(|member| self.is_active(member)).count() >= quorum(voters().count())
     }
 
-    /// Whether requests of this machine to etcd and to the API server succeed.
+    /// Checks whether requests from machine `at` to etcd and the API server succeed.
     pub(super) fn reaches_quorum(&self, at: usize) -> bool {
         self.is_connected(at) && self.has_quorum()
     }
@@ -235,8 +235,8 @@ impl Model {
         EtcdMembers { members: self.members.iter().map(listed).collect(), self_id: self_id.to_string() }
     }
 
-    /// Adds the machine as a learner unless it is listed. etcd allows one learner, and only while
-    /// all voters are connected.
+    /// Adds the machine as a learner unless it is already a member. etcd allows one learner, and
+    /// only while all voters are connected.
     pub(super) fn add_learner(&mut self, at: usize) -> bool {
         let is_allowed = self.members.iter().all(|member| !member.learner && self.is_active(member));
         if self.reaches_quorum(at) && self.member_of(at).is_none() && is_allowed {
@@ -254,7 +254,7 @@ impl Model {
         is_safe
     }
 
-    /// Does what etcd and the kubelets do on their own.
+    /// Advances the background activity of etcd and the kubelets.
     pub(super) fn advance(&mut self) {
         for at in self.machines.keys().copied().collect::<Vec<_>>() {
             self.advance_etcd(at);
@@ -289,7 +289,7 @@ impl Model {
         if token.is_some() && !machine.has(KUBELET_CONF) {
             self.machine(at).write(KUBELET_CONF, "");
         }
-        // From 1.33 on it uses the local API server, which needs the local etcd.
+        // From 1.33 on, the kubelet uses the local API server, which needs the local etcd.
         let has_local_api = self.member_of(at).is_some_and(|member| !member.learner && self.is_running(member));
         if !self.reaches_quorum(at) || !(has_local_api || self.scenario.kubeadm == Kubeadm::KubeletFirst) {
             return;
@@ -318,7 +318,8 @@ impl Model {
         self.violation.clone().or(locked).map_or(Ok(()), Err)
     }
 
-    /// Checks the cluster, after Muster has reported all control planes as Ready.
+    /// Checks that all etcd members are running voters, after Muster has reported all control
+    /// planes as Ready.
     pub(super) fn check_complete(&self) -> Result<(), String> {
         let voters = self.members.iter().filter(|member| !member.learner && self.is_active(member)).count();
         let is_complete = voters == self.members.len() && voters == self.scenario.size.1;

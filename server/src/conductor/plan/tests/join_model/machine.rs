@@ -1,4 +1,4 @@
-//! A joining machine as the agent sees it, with models of `kubeadm join` and `kubeadm reset`.
+//! A model of the agent's host on a joining machine, including `kubeadm join` and `kubeadm reset`.
 
 use std::io;
 use std::time::Duration;
@@ -16,7 +16,8 @@ use super::cluster::{
 };
 use super::{Shared, TICK};
 
-/// How many ticks kubeadm waits for a condition. This stands in for its timeouts of minutes.
+/// The number of ticks that kubeadm waits for a condition. This stands in for its real timeouts of
+/// several minutes.
 const KUBEADM_TICKS: usize = 10;
 
 const READY_NODE: &str = r#"{"metadata":{"uid":"u"},"status":{"conditions":[{"type":"Ready","status":"True"}]}}"#;
@@ -27,11 +28,11 @@ pub(super) struct Machine {
     pub(super) at: usize,
 }
 
-/// The failed phase and its error.
+/// The result of a kubeadm phase. An error holds the phase name and message.
 type Phase = Result<(), (&'static str, &'static str)>;
 
 impl Machine {
-    /// Passes a point inside the agent, which does not return if the agent is killed there.
+    /// Passes an injection point inside the agent. Never returns if the agent is killed there.
     pub(super) async fn agent_point(&self, name: &str) {
         self.model.lock().point(self.at, name);
         if !self.model.lock().agent_is_up(self.at) {
@@ -39,7 +40,7 @@ impl Machine {
         }
     }
 
-    /// Passes a point inside kubeadm.
+    /// Passes an injection point inside kubeadm.
     async fn kubeadm_point(&self, phase: &'static str, name: &str) -> Phase {
         self.model.lock().point(self.at, name);
         // Time passes, and a power loss ends this task here.
@@ -137,8 +138,8 @@ impl Machine {
         self.kubeadm_point("etcd-join", "the member votes").await
     }
 
-    /// As in kubeadm 1.33 and 1.34: the member is removed only if the API server answers and the
-    /// Node exists, and its data is deleted either way.
+    /// Models `kubeadm reset` in 1.33 and 1.34: the etcd member is removed only if the API server
+    /// responds and the Node exists, but its data is deleted either way.
     async fn reset(self, line: String) -> Phase {
         self.kubeadm_point("preflight", &line).await?;
         let mut model = self.model.lock();
@@ -177,7 +178,7 @@ impl Machine {
         )
     }
 
-    /// Returns the ID of the voter at `endpoint`, if this machine can make a request there.
+    /// Returns the id of the voter at `endpoint`, if this machine can connect to it.
     fn connect(&self, model: &Model, endpoint: &str) -> Result<usize, EtcdError> {
         let mut voters = model.members.iter().filter(|member| !member.learner && model.is_active(member));
         let member = voters.find(|member| endpoint == format!("{}:2379", address(member.machine)));
