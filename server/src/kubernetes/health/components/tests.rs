@@ -88,6 +88,7 @@ fn dns_needs_a_ready_endpoint_unless_the_cluster_never_had_the_add_on() {
     cluster.health.conditions.insert(DnsReady, Condition::new(Unknown, "APIUnavailable", "timeout"));
     assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False Starting w1");
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });
+    components = Components::default();
     assert_eq!(summary(&components.judge_dns(&cluster, &[])), "NotApplicable Disabled");
     let ready = components.judge_dns(&cluster, &slices(true));
     assert_eq!(summary(&ready), "True Ready");
