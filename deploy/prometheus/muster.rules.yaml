@@ -142,7 +142,7 @@ groups:
           runbook: "docs/operations.md#mustermachineunfit"
 
       - alert: MusterClusterDown
-        expr: max by (job, cluster, type) (muster_cluster_condition{status="false", type=~"EtcdQuorum|EtcdWritable|EndpointReady|DNSReady"}) == 1
+        expr: max by (job, cluster, type) (muster_cluster_condition{status="false", type=~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady"}) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -152,7 +152,7 @@ groups:
 
       - alert: MusterClusterDegraded
         expr: >-
-          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|EndpointReady|DNSReady|SnapshotRecent"}) == 1
+          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|APIAccess|EndpointReady|DNSReady|SnapshotRecent"}) == 1
         for: 10m
         labels: {severity: warning}
         annotations:

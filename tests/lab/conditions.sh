@@ -200,8 +200,8 @@ run_fault() { # CASE
 
 # Prints the RBAC objects of the leader and of joining nodes. Muster leaves deleted bindings of users deleted.
 rbac_objects() {
-  kubectl get clusterroles,clusterrolebindings,roles,rolebindings -A -o json |
-    jq '.items |= map(select(.metadata.name | test("^muster:(link|worker|control-plane)")))'
+  kubectl get clusterroles,clusterrolebindings,roles,rolebindings,validatingadmissionpolicybindings -A -o json |
+    jq '.items |= map(select(.metadata.name | test("^muster[:-](link|worker|control-plane)")))'
 }
 muster_rbac() { rbac_objects | jq -r '.items[] | "\(.kind)/\(.metadata.name) \(.metadata.namespace)"' | sort; }
 has_more_installs() { [ "$(count RbacInstalled muster events)" -gt "$1" ] && echo yes; } # NUMBER

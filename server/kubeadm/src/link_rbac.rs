@@ -120,7 +120,22 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
         "resourceNames": KUBEADMS_APPROVALS,
         "verbs": ["get", "delete"],
     });
-    Ok(with_rule(objects_of(cluster, policies, &Subject::of_link())?, takes_away))
+    // Reading these objects lets the link detect that they were changed.
+    let own_rbac = json!({
+        "apiGroups": [RBAC],
+        "resources": ["clusterroles", "clusterrolebindings", "roles", "rolebindings"],
+        "resourceNames": [NAME],
+        "verbs": ["get"],
+    });
+    let own_policy = json!({
+        "apiGroups": ["admissionregistration.k8s.io"],
+        "resources": ["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
+        "resourceNames": [POLICY],
+        "verbs": ["get"],
+    });
+    Ok([takes_away, own_rbac, own_policy]
+        .into_iter()
+        .fold(objects_of(cluster, policies, &Subject::of_link())?, with_rule))
 }
 
 /// The same objects for the user of a kubeconfig, who may also read roles and bindings to check

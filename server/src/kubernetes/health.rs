@@ -96,6 +96,12 @@ pub(super) async fn expire(shared: &Shared) {
     propose(shared, ClusterHealth { conditions, api_server_versions: BTreeMap::new() }).await;
 }
 
+/// Returns whether a recorded condition shows that its subject exists: it is True or False, or it
+/// was True until it expired.
+fn was_observed(condition: &Condition) -> bool {
+    matches!(condition.status, True | False) || condition.reason == "Stale"
+}
+
 /// Debounces unhealthy conditions.
 #[derive(Default)]
 pub(super) struct Recorder {

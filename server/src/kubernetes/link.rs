@@ -3,7 +3,7 @@
 
 use std::{
     convert::Infallible,
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -25,7 +25,7 @@ use super::{
     pace::Pace,
     requests, rights,
     route::Destination,
-    settings,
+    settings, simulated,
     task::Shared,
     tokens,
     trouble::Trouble,
@@ -33,6 +33,8 @@ use super::{
 
 /// The interval of the check that the API server is ready and accepts the link.
 const HEARTBEAT: Duration = Duration::from_secs(10);
+/// The interval of the check that the link's RBAC and admission policy are unchanged.
+const DRIFT_INTERVAL: Duration = Duration::from_secs(30);
 /// After an interruption of this length the Nodes are listed again: etcd may have been restored.
 const RELIST_AFTER: Duration = Duration::from_secs(10);
 /// The least time between two repairs of the link's RBAC.
@@ -130,8 +132,7 @@ impl Link<'_> {
         let client = api.client;
         *shared.client.lock() = Some(client.clone());
         self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER);
-        let repaired = self.repaired;
-        let repairs = || cluster.credentials.is_none() && may_repair(repaired);
+        let has_own_rbac = cluster.credentials.is_none() && read(shared, simulated::is_simulated) == Some(false);
         let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
         let approves = cluster.spec.csr_approval().is_musters();
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
@@ -146,7 +147,8 @@ impl Link<'_> {
                 Box::pin(manifests::keep(server, id)),
                 Box::pin(settings::keep(&client, server, id)),
                 Box::pin(maintenance::keep(&client, server, id)),
-                Box::pin(heartbeat(shared, &access, &client, repairs)),
+                Box::pin(heartbeat(shared, &access, &client)),
+                only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired))),
                 Box::pin(async {
                     nodes_listed.cancelled().await;
                     if approves {
@@ -184,7 +186,6 @@ impl Link<'_> {
         }
         // An API server without etcd still resumes a watch, which must not count as connected.
         rights::check(&connected.api.client).await?;
-        self.shared.lacks_rights.store(false, Ordering::Relaxed);
         Ok(connected)
     }
 }
@@ -204,12 +205,7 @@ async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, Tro
 }
 
 /// Ends the link when its API server stops working, or is not ready while another one is.
-async fn heartbeat(
-    shared: &Shared,
-    access: &Access,
-    client: &Client,
-    repairs: impl Fn() -> bool,
-) -> Result<Infallible, Trouble> {
+async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<Infallible, Trouble> {
     loop {
         sleep(HEARTBEAT).await;
         if readiness(client).await? != Readiness::Ready {
@@ -219,8 +215,19 @@ async fn heartbeat(
             }
         }
         rights::check(client).await?;
-        if repairs() && shared.lacks_rights.load(Ordering::Relaxed) {
-            return Err(Trouble::down(LinkCondition::Forbidden, "a part of Muster's RBAC is missing"));
+    }
+}
+
+/// Ends the link when its RBAC or admission policy has drifted and a repair is due. Waiting for a
+/// 403 is not enough: a missing policy causes none.
+async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Instant>) -> Result<Infallible, Trouble> {
+    sleep(HEARTBEAT).await;
+    loop {
+        if may_repair(repaired)
+            && let Some(object) = rights::find_drift(client, cluster).await?
+        {
+            return Err(Trouble::down(LinkCondition::Forbidden, format!("{object} is missing or was changed")));
         }
+        sleep(DRIFT_INTERVAL).await;
     }
 }

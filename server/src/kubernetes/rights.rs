@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 
 use super::{
     access::{Access, Connected, Identity},
-    call::{find, object, raw},
+    call::{find, object, raw, text},
     manifests, settings,
     trouble::Trouble,
 };
@@ -45,6 +45,27 @@ pub(super) fn has_policies(cluster: &Cluster) -> bool {
 /// Checks that the API server can read from etcd, and that the link has its basic rights.
 pub(super) async fn check(client: &Client) -> Result<(), Trouble> {
     find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
+}
+
+/// Returns the first of the link's roles, bindings and policies that is missing or was changed.
+pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, Trouble> {
+    for wanted in link_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
+        if !find(client, &path(&wanted)).await?.is_some_and(|found| contains(&found, &wanted)) {
+            return Ok(Some(format!("{} {}", text(&wanted["kind"]), text(&wanted["metadata"]["name"]))));
+        }
+    }
+    Ok(None)
+}
+
+/// Compares two objects, ignoring fields that only `found` has, such as the API server's defaults.
+fn contains(found: &Value, wanted: &Value) -> bool {
+    match (found, wanted) {
+        (_, Value::Object(fields)) => fields.iter().all(|(name, value)| contains(&found[name], value)),
+        (Value::Array(found), Value::Array(wanted)) => {
+            found.len() == wanted.len() && found.iter().zip(wanted).all(|(found, wanted)| contains(found, wanted))
+        }
+        _ => found == wanted,
+    }
 }
 
 /// Applies all of Muster's RBAC as an administrator, and removes kubeadm's bindings that the cluster
@@ -99,15 +120,11 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Tr
     Ok(())
 }
 
-fn path(binding: &Value) -> String {
-    let metadata = &binding["metadata"];
-    let name = metadata["name"].as_str().unwrap_or_default();
-    let api = "/apis/rbac.authorization.k8s.io/v1";
-    match (metadata["namespace"].as_str(), binding["kind"].as_str()) {
-        (Some(namespace), Some("Role")) => format!("{api}/namespaces/{namespace}/roles/{name}"),
-        (Some(namespace), _) => format!("{api}/namespaces/{namespace}/rolebindings/{name}"),
-        (None, _) => format!("{api}/clusterrolebindings/{name}"),
-    }
+fn path(object: &Value) -> String {
+    let (metadata, version) = (&object["metadata"], text(&object["apiVersion"]));
+    let resource = format!("{}s", text(&object["kind"]).to_lowercase()).replace("policys", "policies");
+    let scope = metadata["namespace"].as_str().map(|namespace| format!("namespaces/{namespace}/"));
+    format!("/apis/{version}/{}{resource}/{}", scope.unwrap_or_default(), text(&metadata["name"]))
 }
 
 /// Applies an object server-side.

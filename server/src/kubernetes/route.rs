@@ -4,7 +4,7 @@
 //! handshake to succeed wins. No address is trusted. The peer must present a certificate from the
 //! cluster's CA either way, so neither an agent nor a forwarding server can read the traffic.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{FutureExt as _, StreamExt as _, future::select_ok, stream::FuturesUnordered};
 use muster_cluster::claim;
@@ -144,7 +144,8 @@ impl ConnectError {
             return Self::unreachable("no address is known, and no agent is connected".to_owned());
         };
         let best = errors.iter().filter(|error| error.evidence == evidence).map(|error| error.message.as_str());
-        Self { evidence, message: best.collect::<Vec<_>>().join("; ") }
+        let distinct: BTreeSet<_> = best.collect();
+        Self { evidence, message: Vec::from_iter(distinct).join("; ") }
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    sync::atomic::AtomicBool,
     time::{Duration, Instant},
 };
 
@@ -29,8 +28,6 @@ pub(super) struct Shared {
     /// The link's client while it is connected.
     pub(super) client: std::sync::Arc<Mutex<Option<Client>>>,
     pub(super) nodes: Mutex<NodeCache>,
-    /// A probe was refused with 403, so the link should install its RBAC again.
-    pub(super) lacks_rights: AtomicBool,
     /// The quota in the flags of each etcd member's Pod, in bytes, by node name.
     pub(super) etcd_quotas: Mutex<BTreeMap<String, u64>>,
     pub(super) recorder: tokio::sync::Mutex<health::Recorder>,
@@ -94,7 +91,6 @@ async fn run_cluster(server: Server, id: ClusterId, is_stale: bool) {
         id,
         client: std::sync::Arc::default(),
         nodes: Mutex::default(),
-        lacks_rights: AtomicBool::new(false),
         etcd_quotas: Mutex::default(),
         recorder: tokio::sync::Mutex::default(),
     };

@@ -34,16 +34,18 @@ impl Cluster {
 
     /// Returns the condition that keeps maintenance from starting on the named node, if any.
     ///
-    /// Maintenance of a node that causes an unhealthy condition may be its repair, and is not held
-    /// back. Neither is work without `evicts` by DNS, since an upgrade also replaces CoreDNS.
+    /// Maintenance of a node that causes an unhealthy control plane condition may be its repair, and
+    /// is not held back. DNS holds back only work that `evicts` Pods from a node that it does not name.
     pub fn condition_against(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
-        let counts =
-            |kind: ClusterCondition| kind.is_of_control_plane() || (evicts && kind == ClusterCondition::DnsReady);
-        let kinds = ClusterCondition::VARIANTS.iter().copied().filter(|kind| counts(*kind));
         let recorded = |kind: &ClusterCondition| self.health.conditions.get(kind);
+        let is_named = |kind: ClusterCondition| recorded(&kind).is_some_and(|it| it.nodes.contains(name));
+        let needs_dns = evicts && !is_named(ClusterCondition::DnsReady);
+        let counts =
+            |kind: ClusterCondition| kind.is_of_control_plane() || (needs_dns && kind == ClusterCondition::DnsReady);
+        let kinds = ClusterCondition::VARIANTS.iter().copied().filter(|kind| counts(*kind));
         let status = |kind: &ClusterCondition| recorded(kind).map_or(Unknown, |it| it.status);
         let bad = kinds.filter(|kind| !status(kind).is_healthy());
-        let may_repair = bad.clone().any(|kind| recorded(&kind).is_some_and(|it| it.nodes.contains(name)));
+        let may_repair = bad.clone().any(is_named);
         bad.min_by_key(|kind| status(kind) != False).filter(|_| !may_repair)
     }
 }

@@ -2,13 +2,14 @@
 
 use std::net::IpAddr;
 
-use muster_proto::admin::v1::{CertificateExpiry, Cluster, Status};
+use muster_cluster::condition::ClusterCondition;
+use muster_proto::admin::v1::{CertificateExpiry, Cluster, Status, condition};
 
 use super::fleet::{Endpoint, Fleet};
 use super::{Finding, Severity};
 use crate::client::reach::Connection;
 use crate::console::span;
-use crate::show::cluster_name;
+use crate::show::{cluster_name, find_condition};
 
 /// Replacing a CA takes weeks of planning.
 const AUTHORITY_SOON_S: i64 = 180 * 86_400;
@@ -21,9 +22,18 @@ impl Fleet {
     }
 
     pub(super) fn clusters(&self) -> Vec<Finding> {
-        let mut findings: Vec<Finding> = self.endpoints.iter().filter_map(endpoint).collect();
+        let mut findings: Vec<Finding> =
+            self.endpoints.iter().filter(|it| !self.is_ready_elsewhere(it)).filter_map(endpoint).collect();
         findings.extend(self.clusters.iter().filter_map(|cluster| self.credentials(cluster)));
         findings
+    }
+
+    /// Checks whether the cluster's machines reach an endpoint that this host has no route to.
+    fn is_ready_elsewhere(&self, endpoint: &Endpoint) -> bool {
+        let cluster = self.clusters.iter().find(|cluster| cluster_name(cluster) == endpoint.cluster);
+        let condition = cluster.and_then(|it| find_condition(&it.conditions, ClusterCondition::EndpointReady));
+        !endpoint.reached.addresses.iter().any(IpAddr::is_loopback)
+            && condition.is_some_and(|it| it.status() == condition::Status::True)
     }
 
     fn left_s(&self, at: Option<&muster_proto::Timestamp>) -> Option<i64> {

@@ -177,7 +177,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     super::certificates::add_control_planes(&mut fields, cluster);
     if let Some(etcd) = &cluster.etcd {
         fields.section("Etcd");
-        fields.below("As since", stamp(etcd.since.as_ref())).below("Problem", etcd_problem(etcd).unwrap_or_default());
+        fields.below("Since", stamp(etcd.since.as_ref())).below("Problem", etcd_problem(etcd).unwrap_or_default());
         if !etcd.members.is_empty() {
             fields.block(&etcd_table(&etcd.members).render(false));
         }

@@ -51,6 +51,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::EtcdSpaceAvailable, _) => format!("the etcd of {name} is close to its quota{on}"),
         (Type::ApiServersReady, "CrashLoop") => format!("the API server of {name} is in a crash loop{on}"),
         (Type::ApiServersReady, "NotRunning") => format!("the API server of {name} is not running{on}"),
+        (Type::ApiServersReady, "Untrusted") => format!("the API server of {name} has an untrusted certificate{on}"),
         (Type::ApiServersReady, _) => format!("the API server of {name} is not ready{on}"),
         (Type::ApiAccess, _) => format!("the leader can't use the API of {name}"),
         (Type::EndpointReady, "EndpointNotReady") => format!("the endpoint of {name} leads to no ready API server"),
@@ -109,13 +110,14 @@ fn fix(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) 
         (Type::EtcdSpaceAvailable, _) => "on a control plane: etcdctl defrag --cluster; if that frees too little, \
                                           delete objects or raise quota-backend-bytes (docs/conditions.md)"
             .to_owned(),
-        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
-            "muster cluster rbac {name} --link prints the permissions that it needs; muster cluster credentials {name} \
-             --kubeconfig FILE replaces its credentials"
-        ),
-        (Type::ApiAccess, "Untrusted") => {
-            "check that the API server's certificate is valid, and from the cluster's CA".to_owned()
+        (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
+            "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, muster events shows why".to_owned()
         }
+        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
+            "muster cluster rbac {name} --link user:NAME prints the permissions that it needs; muster cluster \
+             credentials {name} --kubeconfig FILE replaces its credentials"
+        ),
+        (_, "Untrusted") => "check that the API server's certificate is valid, and from the cluster's CA".to_owned(),
         (Type::ApiAccess, _) => {
             "check the load and the log of the API servers: crictl logs ID on a control plane".to_owned()
         }
@@ -123,6 +125,10 @@ fn fix(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) 
             format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
         }
         (Type::ApiServersReady | Type::ControllerManagerReady | Type::SchedulerReady, _) => INSPECT_PODS.to_owned(),
+        (Type::NodesReady, "NodeMissing") => format!(
+            "on the machine: systemctl restart kubelet; if it is gone for good: muster node remove {}",
+            claim::word(node)
+        ),
         (Type::NodesReady, _) => {
             let node = claim::word(node);
             format!("kubectl describe node {node}; if its machine is gone for good: kubectl delete node {node}")

@@ -17,6 +17,8 @@ const UNKNOWN_GRACE_S: i64 = 20;
 const START_GRACE_S: i64 = 60;
 /// How long DNS may take to become ready for the first time, in seconds.
 const DNS_START_GRACE_S: i64 = 5 * 60;
+/// How long DNS may be down while a drain moves its Pods, in seconds.
+const DNS_DRAIN_GRACE_S: i64 = 60;
 /// With fewer control planes, a restart of one interrupts etcd and the API.
 const HIGHLY_AVAILABLE_MIN: usize = 3;
 
@@ -166,7 +168,8 @@ impl Subject<'_> {
             // No attempt has failed, as after the servers were off.
             Type::SnapshotRecent => condition.reason == "Overdue",
             Type::DnsReady => {
-                (condition.reason == "Starting" && is_within(DNS_START_GRACE_S)) || self.nodes.iter().any(is_draining)
+                (condition.reason == "Starting" && is_within(DNS_START_GRACE_S))
+                    || (is_within(DNS_DRAIN_GRACE_S) && self.nodes.iter().any(is_draining))
             }
             Type::EtcdWritable => false,
             _ => (kind.is_of_control_plane() || kind == Type::ApiAccess) && self.is_caused_by_muster(condition),

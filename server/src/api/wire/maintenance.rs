@@ -124,6 +124,10 @@ impl Words<'_> {
         let Self { state, cluster, outlook } = *self;
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
+            Wait::Pods(at) if !cluster.is_connected() => format!(
+                "{} cannot be drained while the cluster's API is unavailable; if a reboot is the repair, reboot it by hand",
+                outlook.nodes[at].label()
+            ),
             Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) | Wait::Uncordon(at) => {
                 format!("{}: {}", outlook.nodes[at].label(), doing(outlook.nodes[at]))
             }

@@ -15,10 +15,10 @@ use muster_kubeadm::config::api_port;
 use muster_proto::join::v1::TunnelTarget;
 use muster_state::{
     State, limits,
-    record::{Cluster, ClusterHealth, Condition, LinkCondition},
+    record::{Cluster, ClusterHealth, Condition, LinkCondition, Node},
 };
 
-use super::{caused_by, components::StaticPod};
+use super::{caused_by, components::StaticPod, was_observed};
 use crate::kubernetes::{
     access::{self, Access, Identity, RENEW_AFTER},
     call::{Readiness, find, readiness, text},
@@ -41,6 +41,8 @@ pub(super) struct ApiServers {
     clients: BTreeMap<Destination, Client>,
     /// Selects the agent that probes the endpoint. It advances unless that agent has seen a failure.
     turn: usize,
+    /// Whether the endpoint has ever been probed, so that no route to it is a failure.
+    had_endpoint: bool,
 }
 
 /// The answer of one API server.
@@ -55,10 +57,11 @@ impl ApiServers {
     pub(super) async fn probe(&mut self, shared: &Shared, pods: &[StaticPod]) -> ClusterHealth {
         let found = shared.server.ledger.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
-            let routes = (servers(state, cluster, pods), endpoints(state, cluster));
+            let routes = (servers(state, cluster, pods), endpoints(state, cluster), agent_reports(state, cluster));
             Some((Box::new(cluster.clone()), access::inputs(state, cluster), routes))
         });
-        let Some((cluster, inputs, (servers, endpoints))) = found else { return ClusterHealth::default() };
+        let Some((cluster, inputs, (servers, endpoints, reports))) = found else { return ClusterHealth::default() };
+        self.had_endpoint |= was_observed(&cluster.condition(EndpointReady));
         let access = match self.access(shared, &cluster, inputs) {
             Ok(access) => access,
             Err(trouble) => {
@@ -85,7 +88,7 @@ impl ApiServers {
             versions.insert(probe.node.clone(), probe.version.clone());
             probes.extend(probes.is_empty().then_some(probe));
         }
-        let conditions = [(ApiServersReady, judge(&probes, pods)), (EndpointReady, endpoint)].into();
+        let conditions = [(ApiServersReady, judge(&probes, pods, &reports)), (EndpointReady, endpoint)].into();
         ClusterHealth { conditions, api_server_versions: versions }
     }
 
@@ -104,7 +107,12 @@ impl ApiServers {
         }
         let new = |identity| Access::new(&shared.server, cluster, identity);
         let access = new(Identity::Routine).or_else(|_| new(Identity::Anonymous))?;
-        *self = Self { access: Some((access.clone(), Instant::now())), inputs, ..Self::default() };
+        *self = Self {
+            access: Some((access.clone(), Instant::now())),
+            inputs,
+            had_endpoint: self.had_endpoint,
+            ..Self::default()
+        };
         Ok(access)
     }
 
@@ -134,13 +142,13 @@ impl ApiServers {
             }
         }
         let message = format!("{endpoint} cannot be probed: {last}");
-        match cluster.condition(EndpointReady).status {
-            _ if agents > 0 || !cluster.is_connected() || cluster.credentials.is_none() => {
-                Condition::new(Unknown, "Unreachable", message)
-            }
-            True | False => Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {last}")),
+        if agents > 0 || !cluster.is_connected() || cluster.credentials.is_none() {
+            Condition::new(Unknown, "Unreachable", message)
+        } else if self.had_endpoint {
+            Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {last}"))
+        } else {
             // The kubeconfig names another server, and no agent can probe from inside.
-            Unknown | NotApplicable => Condition::new(NotApplicable, "NoAccess", message),
+            Condition::new(NotApplicable, "NoAccess", message)
         }
     }
 }
@@ -164,6 +172,19 @@ fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destinat
     }
     all.truncate(SERVERS_MAX);
     all
+}
+
+/// For each control plane that has an agent, by name: whether that agent is connected and reports
+/// the API server as not ready.
+type AgentReports = BTreeMap<String, bool>;
+
+fn agent_reports(state: &State, cluster: &Cluster) -> AgentReports {
+    let is_unready = |node: &Node| {
+        node.attached.is_some() && node.preflight.iter().flat_map(|it| &it.unready_pods).any(|pod| pod == COMPONENT)
+    };
+    let planes = state.joined_control_planes(&cluster.id);
+    let with_agent = planes.filter(|node| node.attached.is_some() || node.away().is_some());
+    with_agent.map(|node| (node.label(), is_unready(node))).collect()
 }
 
 /// Lists the routes to the endpoint: through each connected agent, and last the direct one.
@@ -200,7 +221,7 @@ async fn ask_with(client: &Client, node: String) -> Probe {
 }
 
 /// Combines the probes. The reason is that of the worst one.
-fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
+fn judge(probes: &[Probe], pods: &[StaticPod], agents: &AgentReports) -> Condition {
     let (mut failed, mut unknown) = (Vec::new(), Vec::new());
     for Probe { node, readiness, .. } in probes {
         let pod = pods.iter().find(|pod| pod.component == COMPONENT && pod.node == *node && pod.is_current);
@@ -215,15 +236,23 @@ fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
             (Ok(Readiness::NotReady(checks)), _) => {
                 fail("NotReady", format!("{COMPONENT} on {node} fails its readiness checks: {checks}"));
             }
-            // Muster has no route to it, and its kubelet probes the same path.
-            (Err(_), Some(pod)) if pod.is_ready => {}
-            (Err(_), Some(_)) => fail("NotReady", format!("the Pod of {COMPONENT} on {node} is not ready")),
-            (Err(trouble), None) => {
+            (Err(Trouble::Down { condition: LinkCondition::Untrusted, message, .. }), _) => {
+                fail("Untrusted", format!("the certificate of {COMPONENT} on {node} is rejected: {message}"));
+            }
+            (Err(_), _) if agents.get(node) == Some(&true) || pod.is_some_and(|pod| !pod.is_ready) => {
+                fail("NotReady", format!("{COMPONENT} on {node} does not answer, and is reported as not ready"));
+            }
+            // Without an agent there may be no route, and the kubelet probes the same path. With one,
+            // the machine may be cut off, and then its Pod's status is stale.
+            (Err(_), Some(_)) if !agents.contains_key(node) => {}
+            (Err(trouble), _) => {
                 unknown.push((node.clone(), format!("{COMPONENT} on {node}: {}", trouble.to_link().1)))
             }
         }
     }
-    failed.sort_by_key(|(reason, _)| ["CrashLoop", "NotRunning", "NotReady"].iter().position(|it| it == reason));
+    failed.sort_by_key(|(reason, _)| {
+        ["CrashLoop", "NotRunning", "Untrusted", "NotReady"].iter().position(|it| it == reason)
+    });
     match failed.first().map(|(reason, _)| *reason) {
         Some(reason) => caused_by(reason, &failed.into_iter().map(|(_, it)| it).chain(unknown).collect::<Vec<_>>()),
         None if probes.is_empty() => Condition::new(Unknown, "APIUnavailable", "no API server is known"),

@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    sync::atomic::Ordering,
     time::{Duration, Instant},
 };
 
@@ -25,7 +24,7 @@ use muster_state::{
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::{Conditions, caused_by, some_of};
+use super::{Conditions, caused_by, some_of, was_observed};
 use crate::kubernetes::{
     call::{endpoint_slices, find, items, list, text},
     nodes::Nodes,
@@ -91,7 +90,7 @@ pub(super) struct Components {
     /// As they were last seen.
     pub(super) static_pods: Vec<StaticPod>,
     renewals: BTreeMap<ClusterCondition, Renewal>,
-    /// The last DNS condition that was not `Unknown`.
+    /// The last DNS condition that this leader has observed, or else the one that it has inherited.
     dns: Option<Condition>,
 }
 
@@ -110,6 +109,11 @@ impl Components {
     /// Returns the conditions of the controller manager, the scheduler, the Nodes and DNS.
     pub(super) async fn probe(&mut self, shared: &Shared) -> Conditions {
         self.static_pods.iter_mut().for_each(|pod| pod.is_current = false);
+        if self.dns.is_none() {
+            // Before this leader overwrites it with an `Unknown` of its own.
+            let recorded = |state: &State| state.clusters.get(&shared.id)?.health.conditions.get(&DnsReady).cloned();
+            self.dns = shared.server.ledger.read(recorded);
+        }
         let client = shared.client.lock().clone();
         let read = async { timeout(TIMEOUT, Box::pin(self.read(shared, client.as_ref()?))).await.ok() };
         let Some((leases, dns)) = read.await else {
@@ -118,12 +122,8 @@ impl Components {
                 .map(|kind| (kind, unknown.clone()))
                 .into();
         };
-        let errors = || leases.iter().filter_map(|lease| lease.as_ref().err());
-        if errors().chain(dns.as_ref().err()).any(Trouble::is_forbidden) {
-            shared.lacks_rights.store(true, Ordering::Relaxed);
-        }
         // Watches and cached lists go on working while etcd is down, and then show the past.
-        let outage = errors().find(|trouble| !trouble.is_forbidden());
+        let outage = leases.iter().filter_map(|lease| lease.as_ref().err()).find(|trouble| !trouble.is_forbidden());
         self.static_pods.iter_mut().for_each(|pod| pod.is_current &= outage.is_none());
         let (cache, now_ms) = (shared.nodes.lock(), shared.server.ledger.clock_ms());
         let judged = shared.server.ledger.read(|state| {
@@ -164,8 +164,7 @@ impl Components {
     }
 
     fn judge_dns(&mut self, cluster: &Cluster, slices: &[Value]) -> Condition {
-        let known = self.dns.as_ref().or_else(|| cluster.health.conditions.get(&DnsReady));
-        let condition = of_dns(cluster, known, slices);
+        let condition = of_dns(cluster, self.dns.as_ref(), slices);
         self.dns.insert(condition).clone()
     }
 
@@ -258,12 +257,13 @@ fn of_dns(cluster: &Cluster, known: Option<&Condition>, slices: &[Value]) -> Con
     if endpoints().any(|endpoint| endpoint["conditions"]["ready"] != false) {
         return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");
     }
-    let was_present = known.is_some_and(|it| matches!(it.status, True | False));
+    let was_present = known.is_some_and(was_observed);
     let is_optional = cluster.spec.left_out().contains(&Addon::Dns) || cluster.origin == Origin::Imported;
     if slices.is_empty() && is_optional && !was_present {
         return Condition::new(NotApplicable, "Disabled", "the cluster has no Service kube-dns");
     }
-    let is_starting = cluster.origin == Origin::Created && known.is_none_or(|it| it.reason == "Starting");
+    let is_starting =
+        cluster.origin == Origin::Created && known.is_none_or(|it| it.reason == "Starting" || !was_observed(it));
     let reason = if is_starting { "Starting" } else { "NoEndpoints" };
     let hosts = endpoints().filter_map(|endpoint| endpoint["nodeName"].as_str());
     Condition::new(False, reason, "Service kube-dns in kube-system has no ready endpoint").on_nodes(hosts)

@@ -50,7 +50,10 @@ pub(super) fn conditions(
             let listed = cluster.etcd.iter().flat_map(|view| &view.members).filter(|it| it.is_voter()).count();
             let voters = listed.max(state.joined_control_planes(&cluster.id).count()).max(1);
             let unknown = Condition::new(Unknown, "Unreachable", observed.problem());
-            if voters.saturating_sub(down.len()) >= quorum(voters) {
+            // A member that hangs refuses no connection, but then no API server can read from etcd.
+            let servers = cluster.condition(ApiServersReady);
+            let is_unreadable = fails_etcd_check(&servers) && servers.nodes.len() >= voters;
+            if voters.saturating_sub(down.len()) >= quorum(voters) && !is_unreadable {
                 (unknown.clone(), unknown)
             } else {
                 let lost = Condition::new(False, "QuorumLost", format!("no member answers: {}", observed.problem()));
@@ -66,7 +69,7 @@ pub(super) fn conditions(
             let servers = cluster.condition(ApiServersReady);
             let has_quorum = match servers.status {
                 True => Condition::new(True, "QuorumAvailable", "the API servers can read from etcd"),
-                False if servers.message.contains("checks: etcd") => Condition::new(
+                False if fails_etcd_check(&servers) => Condition::new(
                     False,
                     "QuorumLost",
                     format!("an API server cannot read from etcd: {}", servers.message),
@@ -80,6 +83,10 @@ pub(super) fn conditions(
     };
     let rest = [EtcdWritable, EtcdMembersReady, EtcdSpaceAvailable].map(|kind| (kind, rest.clone()));
     rest.into_iter().chain([(EtcdQuorum, has_quorum)]).collect()
+}
+
+fn fails_etcd_check(api_servers: &Condition) -> bool {
+    api_servers.status == False && api_servers.message.contains("checks: etcd")
 }
 
 fn no_quorum() -> Condition {

@@ -50,6 +50,7 @@ pub(super) fn answer(double: &Double, method: &Method, path: &str, query: &str, 
     let list = |items: Vec<Value>| shown(&json!({ "items": items }));
     Some(match name {
         _ if collection.ends_with("/leases") => shown(&json!({ "spec": { "renewTime": now() } })),
+        "muster:link" | "muster-link" if method == Method::GET => administer(double, method, path, body),
         _ if collection == CLUSTER_BINDINGS && KUBEADMS_APPROVALS.contains(&name) => {
             administer(double, method, path, body)
         }

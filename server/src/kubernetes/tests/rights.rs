@@ -52,3 +52,19 @@ async fn a_deleted_binding_that_only_the_probes_need_is_restored() {
     until("the binding", async || double.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;
     world.stop().await;
 }
+
+#[tokio::test]
+async fn weakened_admission_policy_is_restored() {
+    const POLICY_BINDINGS: &str = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings";
+    let (double, world) = start().await;
+    let installed = double.get(POLICY_BINDINGS, "muster-link").unwrap();
+    let mut weakened = installed.clone();
+    weakened["spec"]["validationActions"] = json!(["Warn"]);
+    double.put(POLICY_BINDINGS, weakened);
+    until("the policy binding", async || {
+        let found = double.get(POLICY_BINDINGS, "muster-link").unwrap();
+        if found["spec"] == installed["spec"] { Ok(()) } else { Err(found) }
+    })
+    .await;
+    world.stop().await;
+}

@@ -97,6 +97,16 @@ fn the_node_that_a_condition_names_and_urgent_work_are_not_held_back() {
 }
 
 #[test]
+fn node_named_by_dns_is_exempt_only_from_dns() {
+    let mut fleet = Fleet::new();
+    fleet.observe(DnsReady, False, &["w1"]);
+    assert_eq!(fleet.cluster().condition_against("w1", true), None);
+    assert_eq!(fleet.cluster().condition_against("w2", true), Some(DnsReady));
+    fleet.observe(SchedulerReady, False, &[]);
+    assert_eq!(fleet.cluster().condition_against("w1", true), Some(SchedulerReady));
+}
+
+#[test]
 fn a_failed_upgrade_of_a_control_plane_is_retried_in_the_outage_that_it_caused() {
     for mut fleet in [Fleet::single(), Fleet::new()] {
         fleet.world.done(upgrade(&[NEW]));

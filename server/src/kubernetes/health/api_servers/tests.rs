@@ -3,7 +3,7 @@ use crate::kubernetes::health::{components::tests::mk_pod, tests::summary};
 
 fn judged(answers: Vec<Result<Readiness, Trouble>>, pods: &[StaticPod]) -> String {
     let probe = |(n, readiness)| Probe { node: format!("cp{n}"), readiness, version: String::new() };
-    summary(&judge(&(1..).zip(answers).map(probe).collect::<Vec<_>>(), pods))
+    summary(&judge(&(1..).zip(answers).map(probe).collect::<Vec<_>>(), pods, &AgentReports::new()))
 }
 
 #[test]
@@ -31,4 +31,15 @@ fn a_current_mirror_pod_is_evidence_only_for_an_api_server_without_a_route() {
     assert_eq!(with_pod(silent(), |pod| pod.is_ready = false), "False NotReady cp1");
     assert_eq!(with_pod(silent(), |pod| pod.is_crash_looping = true), "False CrashLoop cp1");
     assert_eq!(with_pod(Trouble::NotServing("refused".into()), |_| {}), "False NotRunning cp1");
+}
+
+#[test]
+fn ready_mirror_pod_does_not_hide_a_failed_probe_of_a_managed_node() {
+    let with_agent = |trouble: Trouble, is_unready| {
+        let probe = Probe { node: "cp1".into(), readiness: Err(trouble), version: String::new() };
+        summary(&judge(&[probe], &[mk_pod(COMPONENT, &[])], &[("cp1".to_owned(), is_unready)].into()))
+    };
+    assert_eq!(with_agent(Trouble::silence("GET"), false), "Unknown Unreachable cp1");
+    assert_eq!(with_agent(Trouble::silence("GET"), true), "False NotReady cp1");
+    assert_eq!(with_agent(Trouble::down(LinkCondition::Untrusted, "unknown issuer"), false), "False Untrusted cp1");
 }

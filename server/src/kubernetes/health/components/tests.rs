@@ -94,7 +94,8 @@ fn dns_needs_a_ready_endpoint_unless_the_cluster_never_had_the_add_on() {
     assert_eq!(summary(&ready), "True Ready");
     assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False NoEndpoints w1");
     assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False NoEndpoints");
-    // A new leader continues from the recorded condition.
-    cluster.health.conditions.insert(DnsReady, ready);
-    assert_eq!(summary(&Components::default().judge_dns(&cluster, &[])), "False NoEndpoints");
+    // A new leader continues from the recorded condition, also if that has expired.
+    for recorded in [ready, Condition::new(Unknown, "Stale", "")] {
+        assert_eq!(summary(&of_dns(&cluster, Some(&recorded), &[])), "False NoEndpoints");
+    }
 }

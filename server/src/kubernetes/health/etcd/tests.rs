@@ -75,6 +75,18 @@ fn without_an_answer_the_quorum_is_lost_only_if_agents_find_a_majority_down() {
 }
 
 #[test]
+fn silent_etcd_has_lost_quorum_if_no_api_server_can_read_from_it() {
+    let with_failing = |nodes: &[&str]| {
+        judge(&Observed::Failed(Default::default()), |cluster| {
+            let servers = Condition::new(False, "NotReady", "fails its readiness checks: etcd");
+            cluster.health.conditions.insert(ApiServersReady, servers.on_nodes(nodes.iter().copied()));
+        })
+    };
+    assert_eq!(with_failing(&["cp1"])[0], "Unknown Unreachable");
+    assert_eq!(with_failing(&["cp1", "cp2", "cp3"])[0], "False QuorumLost");
+}
+
+#[test]
 fn without_access_only_the_api_servers_show_the_quorum() {
     let unobserved = judge(&Observed::NoAccess, |_| {});
     assert!(unobserved[0] == "Unknown APIUnavailable" && unobserved[1..] == ["NotApplicable NoAccess"; 3]);
