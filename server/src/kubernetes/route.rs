@@ -5,7 +5,7 @@
 //! certificate from the cluster's CA, so neither an agent nor a forwarding server can read the
 //! traffic.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{FutureExt as _, StreamExt as _, future::select_ok, stream::FuturesUnordered};
 use muster_cluster::claim;
@@ -147,7 +147,8 @@ impl ConnectError {
             return Self::unreachable("no address is known, and no agent is connected".to_owned());
         };
         let best = errors.iter().filter(|error| error.evidence == evidence).map(|error| error.message.as_str());
-        Self { evidence, message: best.collect::<Vec<_>>().join("; ") }
+        let distinct: BTreeSet<_> = best.collect();
+        Self { evidence, message: Vec::from_iter(distinct).join("; ") }
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    sync::atomic::AtomicBool,
     time::{Duration, Instant},
 };
 
@@ -30,8 +29,6 @@ pub(super) struct Shared {
     /// The link's client while it is connected.
     pub(super) client: std::sync::Arc<Mutex<Option<Client>>>,
     pub(super) nodes: Mutex<NodeCache>,
-    /// Set when a probe is rejected with 403, so that the link reinstalls its RBAC.
-    pub(super) lacks_rights: AtomicBool,
     /// The `--quota-backend-bytes` value of each etcd member's Pod, by node name.
     pub(super) etcd_quotas: Mutex<BTreeMap<String, u64>>,
     pub(super) recorder: tokio::sync::Mutex<health::Recorder>,
@@ -96,7 +93,6 @@ async fn run_cluster(server: Server, id: ClusterId, is_stale: bool) {
         id,
         client: std::sync::Arc::default(),
         nodes: Mutex::default(),
-        lacks_rights: AtomicBool::new(false),
         etcd_quotas: Mutex::default(),
         recorder: tokio::sync::Mutex::default(),
     };

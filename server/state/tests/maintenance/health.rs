@@ -97,6 +97,16 @@ fn unhealthy_node_and_urgent_work_are_not_blocked() {
 }
 
 #[test]
+fn node_named_by_dns_is_exempt_only_from_dns() {
+    let mut fleet = Fleet::new();
+    fleet.observe(DnsReady, False, &["w1"]);
+    assert_eq!(fleet.cluster().condition_against("w1", true), None);
+    assert_eq!(fleet.cluster().condition_against("w2", true), Some(DnsReady));
+    fleet.observe(SchedulerReady, False, &[]);
+    assert_eq!(fleet.cluster().condition_against("w1", true), Some(SchedulerReady));
+}
+
+#[test]
 fn failed_control_plane_upgrade_is_retried_despite_outage() {
     for mut fleet in [Fleet::single(), Fleet::new()] {
         fleet.world.done(upgrade(&[NEW]));

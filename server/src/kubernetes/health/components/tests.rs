@@ -88,12 +88,14 @@ fn dns_requires_ready_endpoint_unless_never_installed() {
     cluster.health.conditions.insert(DnsReady, Condition::new(Unknown, "APIUnavailable", "timeout"));
     assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False Starting w1");
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });
+    components = Components::default();
     assert_eq!(summary(&components.judge_dns(&cluster, &[])), "NotApplicable Disabled");
     let ready = components.judge_dns(&cluster, &slices(true));
     assert_eq!(summary(&ready), "True Ready");
     assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False NoEndpoints w1");
     assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False NoEndpoints");
-    // A new leader continues from the recorded condition.
-    cluster.health.conditions.insert(DnsReady, ready);
-    assert_eq!(summary(&Components::default().judge_dns(&cluster, &[])), "False NoEndpoints");
+    // A new leader continues from the recorded condition, also if that has expired.
+    for recorded in [ready, Condition::new(Unknown, "Stale", "")] {
+        assert_eq!(summary(&of_dns(&cluster, Some(&recorded), &[])), "False NoEndpoints");
+    }
 }
