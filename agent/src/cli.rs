@@ -34,10 +34,10 @@ pub struct Cli {
     log_format: LogFormat,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done (for a join: recorded by the server), 1 failed, 2 wrong usage, 3 a check failed or \
-                          input is invalid, 5 no server reachable (with a limit), 8 refused by the fleet (with --once).\n\nWithout --once the \
-                          agent waits for whatever an operator can put right. It outlives the terminal; after a reboot \
-                          muster-agent.service goes on, if it is enabled.";
+const EXIT_CODES: &str = "Exit codes: 0 success (for a join: recorded by the server), 1 failure, 2 usage error, 3 failed check or \
+     invalid input, 5 no server reachable before the timeout, 8 rejected by the fleet (with --once).\n\nWithout \
+     --once, the agent keeps retrying after errors that an administrator can fix. It keeps running when the \
+     terminal closes. After a reboot, muster-agent.service resumes the work if it is enabled.";
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum LogFormat {

@@ -190,13 +190,10 @@ mod field {
             stream
         };
         let (stalled, _stream) = tokio::join!(failure(listener.local_addr().unwrap()), server);
-        assert!(
-            stalled.contains("connected, but the TLS handshake stands still") && stalled.contains("MTU"),
-            "{stalled}"
-        );
+        assert!(stalled.contains("connected, but the TLS handshake timed out") && stalled.contains("MTU"), "{stalled}");
 
         let hole = muster_dial::testing::BlackHole::at(([127, 0, 0, 1], 0).into()).unwrap();
         let silent = failure(hole.address).await;
-        assert!(silent.contains("nobody answers") && !silent.contains("MTU"), "{silent}");
+        assert!(silent.contains("connection timed out") && !silent.contains("MTU"), "{silent}");
     }
 }

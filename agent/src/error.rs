@@ -34,10 +34,10 @@ pub enum Error {
     #[error(transparent)]
     State(#[from] StateLockError),
     /// TLS could not be configured from the stored identity.
-    #[error("the stored identity cannot be used: {0}; remove the state directory to enrol anew")]
+    #[error("the stored identity cannot be used: {0}; delete the state directory to enrol again")]
     Identity(String),
     /// No server was reachable before the timeout.
-    #[error("no server answered for {} s, the last said: {last}; check --server, the network and the fleet's state", after.as_secs())]
+    #[error("no server answered for {} s (last error: {last}); check --server, the network and the fleet's status", after.as_secs())]
     Unreachable {
         /// The time spent trying to reach a server.
         after: Duration,
@@ -75,8 +75,8 @@ impl Error {
 const REASON: &str = "muster-reason";
 
 /// The error message for a connection that stops responding after the handshake.
-const STALLED: &str = "connected, but nothing comes: the server hangs or has lost power, or large packets are dropped on \
-                       the way (compare the MTU at both ends)";
+const STALLED: &str = "connected, but no response: the server is hung or has lost power, or large packets are being dropped (compare \
+     the MTU at both ends)";
 
 /// An error on the connection to a server.
 #[derive(Debug, thiserror::Error)]
@@ -104,10 +104,10 @@ pub(crate) enum LinkError {
         passes: bool,
     },
     /// The fleet no longer recognises this machine under its stored node ID.
-    #[error("the fleet does not know this machine as that node any more")]
+    #[error("the fleet no longer recognises this machine's node ID")]
     NotThisNode,
     /// The server violated the protocol.
-    #[error("the server does not keep to the protocol: {0}")]
+    #[error("protocol error: {0}")]
     Protocol(String),
 }
 

@@ -48,7 +48,7 @@ pub enum EtcdError {
     #[error("the etcd certificates of this machine cannot be used: {0}")]
     Certificates(String),
     /// The local etcd member does not respond.
-    #[error("the etcd of this machine does not answer: {0}")]
+    #[error("the local etcd does not answer: {0}")]
     Unreachable(String),
     /// A request to another member failed or timed out.
     #[error("{0}")]
@@ -116,7 +116,7 @@ async fn ask_for_members(host: &dyn Host, linearizable: bool) -> Result<MemberLi
 /// Fails if the client certificates are unusable, or the local member is down or has no quorum.
 pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
     let own = ask_for_members(host, true).await.map_err(|error| match error {
-        EtcdError::Unreachable(_) => EtcdError::Unreachable("it does not run, or has no quorum".to_owned()),
+        EtcdError::Unreachable(_) => EtcdError::Unreachable("it is not running or has no quorum".to_owned()),
         other => other,
     })?;
     let own_id = own.header.map(|header| header.member_id);
@@ -169,15 +169,17 @@ async fn member_report(member: Member, address: Option<String>, config: Arc<Clie
 pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_max: u64) -> Result<(), String> {
     let config = Arc::new(tls(host).map_err(|error| error.to_string())?);
     let channel = connect(&etcd_address(host), config).await?;
-    let refused = |status: tonic::Status| format!("etcd gives no snapshot: {}", status.message());
-    let unwritten = |error: io::Error| format!("cannot write the snapshot into the agent's directory: {error}");
+    let refused = |status: tonic::Status| format!("etcd snapshot request failed: {}", status.message());
+    let unwritten = |error: io::Error| format!("cannot write the snapshot to the agent's state directory: {error}");
     let mut client = MaintenanceClient::new(channel);
     let (mut pieces, mut bytes) = (client.snapshot(SnapshotRequest {}).await.map_err(refused)?.into_inner(), 0);
     while let Some(piece) = pieces.message().await.map_err(refused)? {
         bytes += piece.blob.len() as u64;
         let total = piece.remaining_bytes.saturating_add(bytes);
         if total > bytes_max {
-            return Err(format!("the snapshot has {total} bytes, and the agent's directory has room for {bytes_max}"));
+            return Err(format!(
+                "the snapshot needs {total} bytes, but only {bytes_max} are available in the agent's state directory"
+            ));
         }
         file.write_all(&piece.blob).await.map_err(unwritten)?;
     }

@@ -126,7 +126,7 @@ pub enum KeyError {
         source: io::Error,
     },
     /// A private key is corrupt.
-    #[error("{} is no usable key; if it is lost for good, remove the state directory and enrol anew", path.display())]
+    #[error("{} is not a valid key; if it cannot be restored, delete the state directory and enrol again", path.display())]
     Key {
         /// The path of the key file.
         path: PathBuf,

@@ -207,7 +207,8 @@ pub enum JournalError {
     Unreadable(serde_json::Error),
     /// The journal was written by an agent with a different format version.
     #[error(
-        "the journal has format {found}, this agent knows {FORMAT}; run the agent that wrote it. Only if this machine is to leave its cluster: `muster-agent reset`"
+        "the journal has format {found}, but this agent supports only {FORMAT}; run the agent version that wrote \
+         it. Use `muster-agent reset` only to remove this machine from its cluster"
     )]
     Format {
         /// The format version in the file.

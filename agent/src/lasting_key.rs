@@ -75,7 +75,12 @@ impl LastingKey {
         let (send, requests) = sync_channel(REQUESTS_WAITING);
         let signer = Signer { places: places.clone(), tpm: None, told: String::new() };
         let started = std::thread::Builder::new().name("lasting key".into()).spawn(move || signer.serve(&requests));
-        Self(started.inspect_err(|error| tracing::warn!(%error, "no lasting key: no thread")).ok().map(|_| send))
+        Self(
+            started
+                .inspect_err(|error| tracing::warn!(%error, "device key unavailable: cannot start the signing thread"))
+                .ok()
+                .map(|_| send),
+        )
     }
 
     /// Returns whether the signing thread was started.
@@ -104,7 +109,7 @@ impl LastingKey {
         if let Ok(Ok(answer)) = tokio::time::timeout(SIGNS_WITHIN, answered).await {
             return answer;
         }
-        tracing::warn!("the TPM or the firmware does not answer; going on without the lasting key for now");
+        tracing::warn!("the TPM or firmware timed out; continuing without the device key for now");
         Answer::Late
     }
 
@@ -163,7 +168,7 @@ impl Signer {
             Ok(None) => {}
             Err(error) => {
                 let path = self.places.tpm.clone().unwrap_or_default();
-                self.tell(format!("the TPM at {} gives no lasting key: {error}", path.display()));
+                self.tell(format!("cannot get a device key from the TPM at {}: {error}", path.display()));
                 if error.may_pass() {
                     return Answer::Late;
                 }
@@ -173,7 +178,7 @@ impl Signer {
         match firmware::sign(variables, message, may_make) {
             Ok(proof) => proof.map_or(Answer::NoKey, Answer::Signed),
             Err(error) => {
-                self.tell(format!("the firmware's variables give no lasting key: {error}"));
+                self.tell(format!("cannot get a device key from the UEFI variable: {error}"));
                 Answer::NoKey
             }
         }

@@ -23,13 +23,13 @@ pub(crate) fn remembered(state_dir: &Path) -> Requirements {
 pub(crate) fn remember(state_dir: &Path, requirements: &Requirements) {
     let json = serde_json::json!(requirements).to_string();
     if let Err(error) = files::replace(&state_dir.join(REQUIREMENTS), 0o600, json.as_bytes()) {
-        tracing::warn!(%error, "`muster-agent preflight` will not know the settings of this machine's cluster");
+        tracing::warn!(%error, "cannot save the cluster's requirements; `muster-agent preflight` will not use them");
     }
 }
 
 /// Returns the finding for a cluster member whose kubelet is not running.
 pub(crate) fn kubelet_down() -> Finding {
-    let message = "its kubelet does not run: journalctl -u kubelet -n 50 says why".to_owned();
+    let message = "the kubelet is not running: see journalctl -u kubelet -n 50".to_owned();
     Finding { check: KUBELET_DOWN.to_owned(), message, fatal: false }
 }
 

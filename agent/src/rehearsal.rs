@@ -181,7 +181,7 @@ impl Rehearsal {
             return crate::snapshot::take(None, &job, feed).await;
         }
         if job.mode == Mode::GiveUp {
-            let interrupted = Failure::untouched(Cause::Interrupted, "rehearsed: interrupted and reset");
+            let interrupted = Failure::untouched(Cause::Interrupted, "simulated: interrupted and reset");
             let logged = log(&job.state_dir, &format!("{} reset", line_of(&job.key)));
             return Ended::Failed(logged.err().unwrap_or(interrupted));
         }
@@ -196,7 +196,7 @@ impl Rehearsal {
             if let Some(failure) = failure
                 && at >= phases.len() / 2
             {
-                let message = format!("rehearsed failure: {}", failure.cause);
+                let message = format!("simulated failure: {}", failure.cause);
                 return Ended::Failed(Failure { clean: failure.clean, ..Failure::untouched(failure.cause, message) });
             }
         }
@@ -217,7 +217,7 @@ impl Rehearsal {
         feed.progress(Progress::Node(NodeObservation {
             found: true,
             reason: "KubeletNotReady".to_owned(),
-            message: "rehearsed: network plugin not initialized".to_owned(),
+            message: "simulated: network plugin not initialized".to_owned(),
             ..node(&self.options.seed)
         }));
     }

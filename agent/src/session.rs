@@ -204,7 +204,7 @@ impl Session {
             Ok((link, preflight)) => {
                 tracing::info!(server = %link.server, "attached");
                 if let Some(root) = &link.next_root {
-                    tracing::info!("the fleet has another root from now on");
+                    tracing::info!("the fleet's root CA was rotated");
                     self.adopt(self.identity.following(root)?)?;
                 }
                 self.preflight = preflight;
@@ -218,10 +218,8 @@ impl Session {
             Err(error) => {
                 // Log every failure, so that a stuck machine shows the cause. The backoff grows to
                 // 30 s, which limits the log volume.
-                tracing::warn!(%error, "no server takes this machine's stream yet; trying on");
-                self.agent
-                    .status
-                    .tell(|now| now.message = format!("no server takes this machine's stream yet: {error}"));
+                tracing::warn!(%error, "cannot attach to a server; retrying");
+                self.agent.status.tell(|now| now.message = format!("cannot attach to a server yet: {error}"));
                 self.clocks.last_error = error.to_string();
                 Ok(Some(error))
             }
@@ -230,7 +228,7 @@ impl Session {
 
     fn lose_link(&mut self, error: &LinkError) -> Result<(), Error> {
         if let Some(link) = self.link.take() {
-            tracing::warn!(server = %link.server, %error, "lost the server; trying the next");
+            tracing::warn!(server = %link.server, %error, "lost the server connection; trying the next server");
             self.clocks.last_error = error.to_string();
             self.clocks.unreachable_since = Some(Instant::now());
         }
@@ -246,7 +244,10 @@ impl Session {
                     is_news.then(|| Instant::now() + LOOK_AFTER + LOOK_WITHIN / 255 * u32::from(random_share()));
                 self.clocks.renew.set_offset(offset_ms);
                 if offset_ms.abs() > 30_000 {
-                    tracing::warn!(offset_ms, "this machine's clock is off; certificates and tokens depend on it");
+                    tracing::warn!(
+                        offset_ms,
+                        "this machine's clock differs from the server's; certificates and tokens depend on it"
+                    );
                 }
                 // The stream is open, so the certificate in use was accepted.
                 self.agent.keyring.drop_older(self.identity.key);
@@ -268,7 +269,7 @@ impl Session {
                         self.step(Input::Instruction(instruction))
                     }
                     Err(error) => {
-                        tracing::error!(%error, "the instruction cannot be followed");
+                        tracing::error!(%error, "ignoring an invalid instruction");
                         Ok(())
                     }
                 }
@@ -280,7 +281,7 @@ impl Session {
     fn show(&mut self, next: &crate::instruction::Instruction) {
         let done = self.phase.journal().attempt;
         if next.attempt < done {
-            tracing::warn!(attempt = next.attempt, done, "an instruction of an attempt that is over is ignored");
+            tracing::warn!(attempt = next.attempt, done, "ignoring an instruction for an earlier attempt");
             return;
         }
         let last = self.phase.instruction();

@@ -31,16 +31,21 @@ pub(crate) async fn take(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> End
         None => Ended::Stopped,
         Some(Ok(Ok(()))) => Ended::Succeeded(Seen::default()),
         Some(Ok(Err(failure))) => Ended::Failed(failure),
-        Some(Err(_)) => Ended::Failed(Failure::untouched(Cause::TimedOut, "the snapshot was not sent in time")),
+        Some(Err(_)) => {
+            Ended::Failed(Failure::untouched(Cause::TimedOut, "the etcd snapshot was not uploaded in time"))
+        }
     }
 }
 
 async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Result<(), Failure> {
     let unwritten = |error: io::Error| {
-        Failure::untouched(Cause::FilesNotWritten, format!("no snapshot in {}: {error}", job.state_dir.display()))
+        Failure::untouched(
+            Cause::FilesNotWritten,
+            format!("cannot write the snapshot in {}: {error}", job.state_dir.display()),
+        )
     };
     let unsent = |why: String| Failure::untouched(Cause::Interrupted, why);
-    let upload = feed.upload().ok_or_else(|| unsent("the agent has lost its server".to_owned()))?;
+    let upload = feed.upload().ok_or_else(|| unsent("the agent is not connected to a server".to_owned()))?;
     let (mut file, room) = unnamed_file(&job.state_dir).map_err(unwritten)?;
     let preamble = match host {
         Some(host) => copy(host, file.try_clone().map_err(unwritten)?, room).await?,
@@ -51,7 +56,9 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Resul
         file.rewind()?;
         Ok((file.metadata()?.len(), revision, file))
     });
-    let damaged = |error: io::Error| Failure::untouched(Cause::EtcdUnhealthy, format!("etcd's snapshot: {error}"));
+    let damaged = |error: io::Error| {
+        Failure::untouched(Cause::EtcdUnhealthy, format!("etcd snapshot verification failed: {error}"))
+    };
     let (bytes, revision, file) = check.await.unwrap_or_else(|error| Err(io::Error::other(error))).map_err(damaged)?;
     let first = preamble.encode();
     let first = first.map_err(|error| Failure::untouched(Cause::InvalidConfiguration, error.to_string()))?;
@@ -70,7 +77,7 @@ async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Preamble, Failur
     let before = keys()?;
     etcd::snapshot(host, &mut tokio::fs::File::from_std(file), room).await.map_err(unhealthy)?;
     if keys()? != before {
-        return Err(Failure::untouched(Cause::Interrupted, "the encryption configuration changed meanwhile"));
+        return Err(Failure::untouched(Cause::Interrupted, "the encryption configuration changed during the snapshot"));
     }
     // A file that cannot be read matches no stored key, so the server warns of it.
     let digest = |name| public_keys_digest(&host.read(&format!("/etc/kubernetes/pki/{name}")).unwrap_or_default());

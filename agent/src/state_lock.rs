@@ -23,8 +23,8 @@ pub struct StateLock {
 pub enum StateLockError {
     /// Another agent holds the lock.
     #[error(
-        "this machine has its agent already: process {process} uses {}. To run this one, end that one first: `systemctl stop muster-agent`, \
-         or `kill {process}`",
+        "another agent is already running: process {process} uses {}. Stop it first: `systemctl stop \
+         muster-agent`, or `kill {process}`",
         dir.display()
     )]
     InUse {

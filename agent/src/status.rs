@@ -67,7 +67,7 @@ impl StatusFile {
             let new = path.with_extension("new");
             let written = serde_json::to_vec(&*now).map_err(Into::into).and_then(|text| fs::write(&new, text));
             if let Err(error) = written.and_then(|()| fs::rename(&new, path)) {
-                tracing::debug!(%error, "the machine's screen can't be kept up to date");
+                tracing::debug!(%error, "cannot write the console status file");
             }
         }
     }

@@ -40,7 +40,7 @@ impl fmt::Display for ServerUrl {
 
 /// An error while parsing a server address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("\"{text}\" is not a server's address: {why}; write it as https://boot.example:9443")]
+#[error("invalid server address \"{text}\": {why}; use the form https://boot.example:9443")]
 pub struct UrlError {
     text: String,
     why: &'static str,
@@ -52,7 +52,7 @@ impl FromStr for ServerUrl {
     fn from_str(text: &str) -> Result<Self, UrlError> {
         let error = |why| UrlError { text: text.to_owned(), why };
         if text.starts_with("http://") {
-            return Err(error("Muster speaks TLS only"));
+            return Err(error("only https is supported"));
         }
         let rest = text.strip_prefix("https://").unwrap_or(text).trim_end_matches('/');
         let (host, port) = match rest.rsplit_once(':') {
@@ -61,7 +61,7 @@ impl FromStr for ServerUrl {
                 return Err(error("put an IPv6 address in brackets"));
             }
             Some((host, port)) if !port.ends_with(']') => {
-                (host, port.parse().map_err(|_| error("its port is not a number up to 65535"))?)
+                (host, port.parse().map_err(|_| error("the port is not a number up to 65535"))?)
             }
             _ => (rest, ENROLMENT_PORT),
         };
@@ -69,10 +69,10 @@ impl FromStr for ServerUrl {
         let plain =
             !host.is_empty() && host.bytes().all(|c| c.is_ascii_alphanumeric() || matches!(c, b'.' | b'-' | b'_'));
         if !bracketed && !plain {
-            return Err(error("its host is not a name or address"));
+            return Err(error("the host is not a name or IP address"));
         }
         if port == 0 {
-            return Err(error("its port is 0"));
+            return Err(error("the port must not be 0"));
         }
         Ok(Self { host: host.to_owned(), port })
     }

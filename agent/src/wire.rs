@@ -17,7 +17,7 @@ use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Re
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// A step has a job kind that this agent does not support.
-    #[error("step \"{step}\" asks for kind {kind:?}, which this agent does not know; a newer agent may")]
+    #[error("step \"{step}\" has the unknown job kind {kind:?}; the agent may need an upgrade")]
     UnknownKind {
         /// The step's ID.
         step: String,
@@ -25,10 +25,10 @@ pub enum WireError {
         kind: String,
     },
     /// The payload could not be decrypted for this machine, attempt and step.
-    #[error("the payload is not for this machine and step, or was altered")]
+    #[error("cannot decrypt the payload: it is for another machine or step, or was altered")]
     Sealed,
     /// The decrypted payload is invalid.
-    #[error("the payload makes no sense: {0}")]
+    #[error("invalid payload: {0}")]
     Payload(String),
 }
 
@@ -90,7 +90,7 @@ pub fn payload(
     };
     let plain = open(key, &context.encode_to_vec(), sealed).map_err(|_| WireError::Sealed)?;
     let message = join::StepPayload::decode(plain.as_slice())
-        .map_err(|_| WireError::Payload("it is no StepPayload".to_owned()))?;
+        .map_err(|_| WireError::Payload("not a StepPayload message".to_owned()))?;
     opened(message)
 }
 
@@ -114,7 +114,7 @@ fn file(message: join::File) -> Result<FileToLay, WireError> {
     }
     let path = path(message.path)?;
     if !WRITTEN.iter().any(|folder| path.starts_with(folder)) {
-        return Err(WireError::Payload(format!("{path:?} is no place where a join writes: {}", WRITTEN.join(", "))));
+        return Err(WireError::Payload(format!("{path:?} is outside the allowed directories: {}", WRITTEN.join(", "))));
     }
     Ok(FileToLay { path, mode: message.mode, content, transient: message.transient })
 }
@@ -125,7 +125,7 @@ fn path(path: String) -> Result<String, WireError> {
         && !path.ends_with('/')
         && !path.contains('\0')
         && !path.split('/').any(|part| part == "..");
-    if good { Ok(path) } else { Err(WireError::Payload(format!("{path:?} is no absolute path of a file"))) }
+    if good { Ok(path) } else { Err(WireError::Payload(format!("{path:?} is not an absolute file path without `..`"))) }
 }
 
 /// Converts a job report to its protobuf message.

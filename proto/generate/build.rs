@@ -34,7 +34,7 @@ const SECRET: [&str; 15] = [
     ".muster.internal.raft.v1.Answer",
 ];
 
-#[expect(clippy::disallowed_methods, reason = "cargo tells a build script where to write by the environment")]
+#[expect(clippy::disallowed_methods, reason = "Cargo passes OUT_DIR through the environment")]
 fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     let files = protox::compile(FILES, [".."])?;

@@ -54,7 +54,7 @@ impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T
         string::encode(FIELD, &self.text(), buf);
     }
 
-    #[expect(deprecated, reason = "prost has no other way to say why a message can't be decoded")]
+    #[expect(deprecated, reason = "prost has no other way to construct a DecodeError")]
     fn merge_field(
         &mut self,
         tag: u32,
@@ -68,7 +68,8 @@ impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T
         let mut text = String::new();
         string::merge(wire_type, &mut text, buf, context)?;
         // Discard serde's error message, which would echo untrusted input.
-        self.0 = muster_cluster::json::from_newer(&text).map_err(|_| DecodeError::new("JSON of another form"))?;
+        self.0 = muster_cluster::json::from_newer(&text)
+            .map_err(|_| DecodeError::new("JSON does not match the expected schema"))?;
         Ok(())
     }
 

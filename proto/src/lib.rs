@@ -37,7 +37,7 @@ pub mod enrolment {
 /// The API for enrolled nodes: instructions, reports and certificate renewal.
 pub mod join {
     /// Version 1.
-    #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
+    #[expect(clippy::large_enum_variant, reason = "generated code; messages are destructured right after decoding")]
     pub mod v1 {
         include!("generated/zz_generated.muster.join.v1.rs");
         include!("generated/zz_generated.muster.join.v1.serde.rs");
@@ -47,7 +47,7 @@ pub mod join {
 /// The administration API: clusters, pools, nodes, tokens, permits and events.
 pub mod admin {
     /// Version 1.
-    #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
+    #[expect(clippy::large_enum_variant, reason = "generated code; messages are destructured right after decoding")]
     pub mod v1 {
         include!("generated/zz_generated.muster.admin.v1.rs");
         include!("generated/zz_generated.muster.admin.v1.serde.rs");

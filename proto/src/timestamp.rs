@@ -18,7 +18,7 @@ pub struct Timestamp {
 impl Serialize for Timestamp {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let time = u32::try_from(self.nanos).ok().and_then(|nanos| DateTime::from_timestamp(self.seconds, nanos));
-        serializer.serialize_str(&time.ok_or_else(|| ser::Error::custom("a time is out of range"))?.to_rfc3339())
+        serializer.serialize_str(&time.ok_or_else(|| ser::Error::custom("timestamp is out of range"))?.to_rfc3339())
     }
 }
 

@@ -50,14 +50,14 @@ fn wire_format_is_backward_compatible() {
     let (now, kept) = (contracts(), fs::read_to_string(&path).unwrap_or_default());
     let kept: BTreeSet<String> = kept.lines().map(str::to_owned).collect();
     let lost: Vec<_> = kept.difference(&now).collect();
-    assert!(lost.is_empty(), "an earlier revision still says this, and means it so: {lost:#?}");
+    assert!(lost.is_empty(), "removed or changed, but still used by earlier versions: {lost:#?}");
     if is_blessed() {
         let lines: String = now.iter().map(|line| format!("{line}\n")).collect();
         fs::write(&path, lines).expect("it can be written");
         return;
     }
     let new: Vec<_> = now.difference(&kept).collect();
-    assert!(new.is_empty(), "new; MUSTER_BLESS=1 adds it to tests/wire.txt: {new:#?}");
+    assert!(new.is_empty(), "new definitions; MUSTER_BLESS=1 adds them to tests/wire.txt: {new:#?}");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn timestamp_matches_protobuf_encoding_and_json() {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]
+#[expect(clippy::disallowed_methods, reason = "MUSTER_BLESS enables updating the golden file")]
 fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }

@@ -64,7 +64,7 @@ async fn speak(ledger: &Ledger, server: u64) {
         if let Some(Checkpoint { index, digest }) = last.filter(|_| ledger.read(votes))
             && let Err(err) = ledger.propose(CompareState { server, index, seen: Digest(digest) }).await
         {
-            tracing::debug!(index, err = %err, "this server's state was not compared");
+            tracing::debug!(index, err = %err, "failed to propose this server's state hash");
         }
         if checkpoints.changed().await.is_err() {
             return;
@@ -97,15 +97,16 @@ fn verdict(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) 
     });
     if let Some(Checkpoint { index, .. }) = wrong {
         return Some(format!(
-            "server {server}'s state is not the one that a majority of the voters has at log entry {index}. If it happens again after \
-             a restart: `muster server remove {server}`, empty its data directory, and let it join as a new one"
+            "server {server}'s state has diverged from the majority of voters at log entry {index}. If this recurs \
+             after a restart, run `muster server remove {server}`, empty its data directory, and join it as a new \
+             server"
         ));
     }
     let is_new = |index: &u64| !old.contains(index) && own.iter().any(|own| own.index == *index);
     let disputed = disputes(state).into_iter().find(is_new)?;
     Some(format!(
-        "the voters' states differ at log entry {disputed}, and no majority has the same one: nobody knows which is right. If it \
-         happens again after a restart, restore a backup"
+        "the voters' states differ at log entry {disputed}, and no majority agrees, so the correct state is \
+         unknown. If this recurs after a restart, restore a backup"
     ))
 }
 

@@ -155,7 +155,7 @@ async fn own_place(
         None => {
             let fleet = found(group, config, &keyring, id).await?;
             keyring.refresh(&fleet, group.ledger.clock_ms())?;
-            let keys = keyring.keys().context("the fleet's first data key can't be opened")?;
+            let keys = keyring.keys().context("failed to decrypt the fleet's first data key")?;
             Own::of_founder(config, identity, private.identity, &fleet, &keys.pki, id)?
         }
     };
@@ -189,11 +189,11 @@ async fn found(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> an
     if ledger.read(|state| state.fleet.is_none()) {
         ledger.propose(found_fleet::make(&keyring.own().seal, id, now_ms())?).await?;
         tracing::warn!(
-            "this machine has founded a new fleet. If it was to be one more server of another one: stop muster, then muster server join \
-             … --give-up-fleet"
+            "this machine has created a new fleet. To join an existing fleet instead, stop muster and run muster \
+             server join … --give-up-fleet"
         );
     }
-    ledger.read(|state| state.fleet.clone()).context("the fleet was not founded")
+    ledger.read(|state| state.fleet.clone()).context("the fleet was not created")
 }
 
 fn places(config: &Config) -> UrlSettings {
@@ -323,7 +323,7 @@ impl Running {
             match self.group.consensus.wait_ready(READY_WITHIN).await {
                 Ok(()) => break,
                 Err(muster_consensus::ReadError::TimedOut | muster_consensus::ReadError::NotLeader { .. }) => {
-                    tracing::warn!("no leader yet; waiting for a majority of the servers")
+                    tracing::warn!("no leader yet; waiting for a quorum")
                 }
                 Err(err) => return Err(err.into()),
             }

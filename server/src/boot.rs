@@ -43,7 +43,7 @@ impl BootPages {
         let (releases, brought, kept) = (server.releases.clone(), settings.files.clone(), kept.to_owned());
         tokio::task::spawn_blocking(move || {
             if let Err(error) = releases.open(&brought, &kept) {
-                tracing::error!("machines can't boot with this server's files: {error:#}");
+                tracing::error!("failed to load this server's network boot files: {error:#}");
             }
         });
     }
@@ -92,8 +92,8 @@ async fn list(State(pages): State<BootPages>) -> Response {
 }
 
 /// Error message for a server without boot files. Administrators see it too.
-const NO_FILES: &str = "this server has no files for machines that boot: its package brings them, or deploy/boot/build.sh makes them; [boot] in \
-                        server.toml names their folder";
+const NO_FILES: &str = "this server has no network boot files: install them from its package or build them with deploy/boot/build.sh; \
+     [boot] in server.toml sets their directory";
 
 async fn ipxe(
     State(pages): State<BootPages>,
@@ -102,7 +102,7 @@ async fn ipxe(
     headers: HeaderMap,
 ) -> Response {
     let Some(server) = pages.0.get() else {
-        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server does not serve yet; another one may");
+        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
     };
     if pages.releases().is_empty() {
         return refused(StatusCode::NOT_FOUND, NO_FILES);
@@ -111,7 +111,10 @@ async fn ipxe(
     let script = Script { enrolment: server.urls().enrolment, boot: server.boot_urls(), pin: server.root_pin() };
     let answer = match pages.1.get_or_init(Boot::default).profile(name.as_ref().map(|name| name.as_str())) {
         Some(profile) => script.answer(&profile, &asked).map_err(|why| (StatusCode::BAD_REQUEST, why)),
-        None => Err((StatusCode::NOT_FOUND, "this server's settings have no [boot.profiles.NAME] of that name".into())),
+        None => Err((
+            StatusCode::NOT_FOUND,
+            "unknown boot profile: no matching [boot.profiles.NAME] in this server's settings".into(),
+        )),
     };
     let is_ipxe = headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"iPXE"));
     let script = match answer {
@@ -133,10 +136,7 @@ async fn file(
         let why = if known.is_empty() {
             NO_FILES.to_owned()
         } else {
-            format!(
-                "there is no release of that name any more, but current, {}; `muster snippet` prints new lines",
-                known.join(", ")
-            )
+            format!("unknown release; available: current, {}; run `muster snippet` for updated URLs", known.join(", "))
         };
         return refused(StatusCode::NOT_FOUND, &why);
     };

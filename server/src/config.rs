@@ -292,7 +292,7 @@ impl Config {
         }
         if let Some(address) = set("MUSTER_LISTEN") {
             self.server.listen =
-                address.parse().map_err(|_| wrong("MUSTER_LISTEN", format!("{address:?} is no IP address")))?;
+                address.parse().map_err(|_| wrong("MUSTER_LISTEN", format!("{address:?} is not an IP address")))?;
         }
         if let Some(host) = set("MUSTER_ADVERTISE") {
             check_host(&host).map_err(|why| wrong("MUSTER_ADVERTISE", why.to_owned()))?;
@@ -318,7 +318,7 @@ impl Config {
     fn check_seal(&self) -> Result<(), &'static str> {
         let mut files = self.seal.path.iter().chain(&self.seal.previous);
         if files.any(|path| path.starts_with(&self.server.data_dir)) {
-            return Err("the seal key must not be in the data directory: whoever copies the data would have its key");
+            return Err("the seal key must not be in the data directory: a copy of the data would include its key");
         }
         Ok(())
     }
@@ -387,7 +387,7 @@ impl Server {
 }
 
 /// Reads an environment variable. The server reads its environment only through this function.
-#[expect(clippy::disallowed_methods, reason = "see above")]
+#[expect(clippy::disallowed_methods, reason = "the server's only access to the environment")]
 fn process_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }

@@ -218,9 +218,9 @@ impl Gate for Desk {
                 Refused::TooMany => NotIn::TooMany,
             }
         })?;
-        tracing::info!(operator = operator.spiffe.id(), %from, "an operator signed in to the pages of this server");
+        tracing::info!(operator = operator.spiffe.id(), %from, "user signed in to the dashboard");
         self.enter(operator).map_err(|err| {
-            tracing::error!(err = %err, "nobody can sign in to the pages of this server");
+            tracing::error!(err = %err, "failed to create a dashboard session");
             NotIn::Unknown
         })
     }

@@ -104,11 +104,12 @@ fn refused(why: &NoFile) -> Response {
         NoFile::Unknown => (
             StatusCode::NOT_FOUND,
             format!(
-                "{why}: the name may be misspelt, or the line has run out; `muster join-command --discovery https` prints another"
+                "{why}: the cluster name may be misspelt, or the join command has expired; run `muster \
+                 join-command --discovery https` for a new one"
             ),
         ),
         NoFile::NotAVoter(_) | NoFile::Busy | NoFile::Record(_) => (StatusCode::SERVICE_UNAVAILABLE, why.to_string()),
-        NoFile::Internal => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; the log of this server has more")),
+        NoFile::Internal => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}; see this server's log for details")),
     };
     said(status, &sentence)
 }

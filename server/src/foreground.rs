@@ -27,7 +27,8 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     if config.lacks_seal_credential() {
-        let why = "these settings take the seal key from a systemd credential, which only muster.service is given";
+        let why =
+            "these settings take the seal key from a systemd credential, which is only available to muster.service";
         return Err(Failure::new(Exit::Invalid, why)
             .with_next("start the service, as root: muster server init")
             .into());
@@ -50,19 +51,19 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
 fn with_advice(error: anyhow::Error) -> anyhow::Error {
     let next = match error.chain().find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
         Some(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
-            "run it as root or as the owner of its folders. Or give it a folder of your own: \
+            "run it as root or as the owner of its directories, or use a directory that you own: \
              MUSTER_DATA_DIR=~/muster/data muster serve"
         }
         Some(ErrorKind::AddrInUse) => {
-            "if a server runs here already: muster status. Otherwise choose other ports under [server.ports] in its \
-             settings; muster serve --print-config shows them"
+            "if a server is already running here, check `muster status`. Otherwise choose other ports under \
+             [server.ports] in its settings; muster serve --print-config shows them"
         }
         _ => return error,
     };
     Failure::new(Exit::Failed, format!("{error:#}")).with_next(next).into()
 }
 
-#[expect(clippy::disallowed_methods, reason = "a second signal means now, without the grace that the first one gives")]
+#[expect(clippy::disallowed_methods, reason = "a second signal exits immediately, skipping graceful shutdown")]
 fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Output = ()>> {
     // Installing a handler disables SIGHUP's default action, so the server outlives its terminal.
     drop(signal(SignalKind::hangup())?);
@@ -75,7 +76,7 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
             }
         };
         next().await;
-        tracing::info!("stopping; a second signal ends it at once");
+        tracing::info!("shutting down; a second signal exits immediately");
         shutdown.cancel();
         next().await;
         std::process::exit(1);
@@ -96,7 +97,7 @@ impl Words {
     /// Returns getting-started instructions for a fleet that has no cluster yet.
     fn first_steps(&self, server: &Server) -> String {
         let key = self.new_key.get().map(|path| {
-            format!("Copy its seal key to a safe place: {}. Without it the data can't be opened.\n", path.display())
+            format!("Copy its seal key to a safe place: {}. Without it the data can't be decrypted.\n", path.display())
         });
         format!(
             "\nMuster is ready, and has no cluster yet. Machines reach it at {}.\n{}\
@@ -112,11 +113,11 @@ impl Words {
 impl Progress for Words {
     fn key_made(&self, path: &Path) {
         self.new_key.get_or_init(|| path.to_owned());
-        tracing::warn!(path = %path.display(), "made a new seal key; keep a copy elsewhere: without it the data can't be opened");
+        tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
     }
 
     fn sealed(&self, why: &str) {
-        eprintln!("This server is sealed and serves nobody: {why}");
+        eprintln!("This server is sealed and not serving requests: {why}");
     }
 
     fn serving(&self, server: &Server) {
@@ -136,8 +137,10 @@ impl Progress for Words {
             return;
         }
         match &written {
-            Ok(()) => tracing::info!(config = %path.display(), context = HOST_CONTEXT, "this host's operator context"),
-            Err(err) => tracing::warn!(err, "no operator context was written for this host"),
+            Ok(()) => {
+                tracing::info!(config = %path.display(), context = HOST_CONTEXT, "wrote this host's client context")
+            }
+            Err(err) => tracing::warn!(err, "failed to write this host's client context"),
         }
         *said = Some(written);
     }

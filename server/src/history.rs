@@ -96,14 +96,14 @@ impl History {
         let opened = match Files::open(directory) {
             Err(error) if !is_of_disk(&error) => {
                 let aside = directory.with_extension("damaged");
-                tracing::error!(%error, aside = %aside.display(), "old events can't be read and are put aside");
+                tracing::error!(%error, aside = %aside.display(), "event history is unreadable; moving it aside");
                 let _ = std::fs::remove_dir_all(&aside);
                 std::fs::rename(directory, &aside).map_err(::sled::Error::from).and_then(|()| Files::open(directory))
             }
             opened => opened,
         };
         if let Err(error) = &opened {
-            tracing::error!(%error, "events and the audit log are not kept on this disk for now");
+            tracing::error!(%error, "failed to open the history; events and audit records are temporarily not written to disk");
         }
         let (directory, files) = (directory.to_owned(), Mutex::new(opened.ok()));
         Self(Some(Arc::new(HistoryStore { directory, files })))
@@ -213,7 +213,7 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
         let (keeper, ledger) = (history.clone(), ledger.clone());
         match blocking(move || keeper.keep(new_events(&ledger, kept, last))).await {
             Ok(written) => kept = written.unwrap_or(kept),
-            Err(error) => tracing::warn!(%error, "events could not be written to this server's history; trying on"),
+            Err(error) => tracing::warn!(%error, "failed to write events to this server's history; retrying"),
         }
     }
 }
@@ -265,7 +265,7 @@ mod tests {
         assert_eq!((history.last(), sequences(&history.read(62, 4))), (200, vec![63, 64, 65, 66]));
         assert_eq!(history.read(199, 9), [mk_event(200)]);
         history.keep([mk_event(KEPT_MAX + 100)]).unwrap();
-        assert_eq!(sequences(&history.read(0, 1)), [65], "those before are a million events old");
+        assert_eq!(sequences(&history.read(0, 1)), [65], "earlier events are beyond the retention limit");
         assert_eq!(history.read(200, 9), [mk_event(KEPT_MAX + 100)]);
     }
 
@@ -316,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "this very test reads what it has set")]
+    #[expect(clippy::disallowed_methods, reason = "the test reads an environment variable that it sets itself")]
     fn writes_resume_after_full_disk_recovers() {
         const ALONE: &str = "MUSTER_TEST_ALONE";
         if std::env::var_os(ALONE).is_none() {

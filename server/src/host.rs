@@ -93,12 +93,12 @@ fn measure(config: &Config, file: PathBuf, has_data: bool) -> Host {
 
 fn sealed(config: &Config) -> Checked {
     if config.seal.kind != SealKind::File {
-        return Err("the service manager gives it to the service alone".to_owned());
+        return Err("systemd provides the seal key only to the service".to_owned());
     }
     let identity = match Identity::read(&config.server.data_dir) {
         Ok(Some(identity)) => identity,
         Ok(None) => return Err("nothing is sealed yet".to_owned()),
-        Err(_) => return Err("what it opens can't be read".to_owned()),
+        Err(_) => return Err("the sealed server identity can't be read".to_owned()),
     };
     let opened = seal_key::find(config, false, |_| ()).and_then(|key| Ok(identity.open(key)?));
     opened.err().map_or(Ok(None), checked)

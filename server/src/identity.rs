@@ -130,7 +130,7 @@ impl Identity {
         let damaged = |why: String| IdentityError::Damaged { path: path.clone(), why };
         let stored: IdentityFile = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
         if stored.format != FORMAT {
-            return Err(damaged(format!("it has format {}, this version knows {FORMAT}", stored.format)));
+            return Err(damaged(format!("it has format {}, but this version supports format {FORMAT}", stored.format)));
         }
         Ok(Some(Self { path, stored }))
     }
@@ -169,12 +169,13 @@ impl Identity {
         let owner = self.stored.fingerprint.to_string();
         let pkcs8 = seal_key.recall(IDENTITY_KEY, &owner, &self.stored.identity_key.0)?;
         let sealing = seal_key.recall(SEALING_KEY, &owner, &self.stored.sealing_key.0)?;
-        let identity = IdentityKey::from_pkcs8(pkcs8.into()).map_err(|_| self.damaged("its identity key is no key"))?;
+        let identity =
+            IdentityKey::from_pkcs8(pkcs8.into()).map_err(|_| self.damaged("its identity key is invalid"))?;
         if identity.fingerprint() != self.stored.fingerprint {
-            return Err(self.damaged("its identity key has another fingerprint"));
+            return Err(self.damaged("its identity key does not match the stored fingerprint"));
         }
         let sealing = muster_trust::sealing::SealingPrivateKey::from_bytes(&sealing)
-            .map_err(|_| self.damaged("its sealing key is no key"))?;
+            .map_err(|_| self.damaged("its sealing key is invalid"))?;
         Ok(Private { identity, own: OwnKeys { seal: seal_key, before: None, sealing } })
     }
 
@@ -275,7 +276,7 @@ pub enum IdentityError {
         source: io::Error,
     },
     /// The identity file is corrupt or has an unknown format.
-    #[error("{} is damaged: {why}; a server that lost its identity is removed (`muster server remove`) and joins anew", path.display())]
+    #[error("{} is damaged: {why}; remove this server (`muster server remove`) and join it as a new one", path.display())]
     Damaged {
         /// Path of the identity file.
         path: PathBuf,

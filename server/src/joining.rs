@@ -54,15 +54,16 @@ const PAUSE_LONGEST: Duration = Duration::from_secs(10);
 pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let JoinServerArgs { urls, ca, token_file, token, config, give_up_fleet, if_new } = args;
     if token.is_some() {
-        let why = "a token as an argument can be read by everyone on this machine, and stays in the shell's history";
-        let next = "give it with --token-file FILE, or --token-file - for standard input";
+        let why =
+            "a token passed as an argument is visible to all users of this machine and is saved in the shell history";
+        let next = "pass it with --token-file FILE, or --token-file - for standard input";
         return Err(Failure::new(Exit::Usage, why).with_next(next).into());
     }
     let urls = urls.iter().map(|url| parse_url(url)).collect::<Result<Vec<_>, _>>()?;
     let pin: Pin = ca.parse().map_err(|err| Failure::new(Exit::Invalid, format!("--ca: {err}")))?;
     let config = Config::load(config.as_deref()).map_err(Failure::invalid)?;
     if if_new && room::has_server(&config)? {
-        eprintln!("This machine is a server already.");
+        eprintln!("This machine is already a server.");
         return Ok(());
     }
     seal_key::require_credential(&config)?;
@@ -86,9 +87,12 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let (marker, before) = (Marker::of(&membership), Marker::read(&marker::path(&config)));
     identity.remember(MembershipStatus::Member(membership))?;
     // The marker is replaced only at the first start, once there is a log whose loss it can detect.
-    eprintln!("This is {marker} now; its certificate is in {}.", config.server.data_dir.display());
+    eprintln!("This machine is now {marker}; its certificate is in {}.", config.server.data_dir.display());
     if let Some(before) = before.filter(|before| before.fleet == marker.fleet) {
-        eprintln!("It was server {0} before. If that is still listed: muster server remove {0}", before.server);
+        eprintln!(
+            "It was previously server {0}. If that server is still listed, run: muster server remove {0}",
+            before.server
+        );
     }
     eprintln!("Next: {}", config.start_command());
     Ok(())
@@ -99,10 +103,7 @@ fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
     let data_dir = &config.server.data_dir;
     let found = Identity::read(data_dir)?;
     let key_made = |path: &Path| {
-        eprintln!(
-            "Made a new seal key, {}; keep a copy elsewhere: without it the data can't be opened.",
-            path.display()
-        );
+        eprintln!("Created a new seal key in {}. Back it up: the data can't be decrypted without it.", path.display());
     };
     let seal_key = seal_key::find(config, found.is_none(), key_made)?;
     match found {
@@ -126,25 +127,25 @@ async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Resu
         };
         match applicant.ask(url, &mut pending).await {
             Ok(membership) => return Ok(membership),
-            Err(err) if err.is_retryable() => tell(&mut told, format!("{err}; trying on")),
+            Err(err) if err.is_retryable() => tell(&mut told, format!("{err}; retrying")),
             Err(err) => return Err(failure(err).into()),
         }
         // The server accepted the request, so reset the back-off.
         pause = if asked { PAUSE_FIRST } else { (pause * 2).min(PAUSE_LONGEST) };
         tokio::time::sleep(pause).await;
     }
-    bail!("no server was given")
+    bail!("no server URL was specified")
 }
 
 fn words(seen: &Pending, own: &str) -> String {
     let Pending { server, fingerprint } = seen;
     if fingerprint != own {
-        return format!("the fleet saw another key than this server's ({fingerprint}); do not approve it");
+        return format!("the fleet received a key ({fingerprint}) that is not this server's; do not approve it");
     }
     format!(
-        "The fleet knows it as server {server}. Compare the key, and let it in from where you are an operator:\n  \
-         muster server approve {server} --fingerprint {own}\n\
-         Waiting. After an interruption the same command goes on from here; --token-file is not needed again."
+        "Registered as server {server}. Verify the key fingerprint, then approve it from an administrator's \
+         machine:\n  muster server approve {server} --fingerprint {own}\nWaiting for approval. If interrupted, \
+         rerun this command to resume; --token-file is no longer needed."
     )
 }
 
@@ -174,7 +175,7 @@ fn failure(error: JoinError) -> Failure {
 fn check_ports(config: &Config) -> anyhow::Result<()> {
     let ports = config.server.ports;
     if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {
-        bail!("a server that joins needs fixed ports in [server.ports]");
+        bail!("a joining server needs fixed (non-zero) ports in [server.ports]");
     }
     Ok(())
 }
@@ -182,7 +183,7 @@ fn check_ports(config: &Config) -> anyhow::Result<()> {
 /// Parses a URL or `host[:port]` into `https://host:port`.
 fn parse_url(text: &str) -> Result<Uri, Failure> {
     let wrong = || {
-        let why = format!("{text:?} is no server; write it like https://192.0.2.1:{ENROLMENT_PORT}");
+        let why = format!("invalid server address {text:?}; expected a URL such as https://192.0.2.1:{ENROLMENT_PORT}");
         Failure::new(Exit::Usage, why)
     };
     let rest = match text.trim().split_once("://") {

@@ -34,7 +34,7 @@ const QUIET: &str = "openraft=off,sled=info,opentelemetry=off,kube_client=off";
 #[derive(Debug, thiserror::Error)]
 pub enum LoggingError {
     /// `log.level` is not a valid list of `target=level` directives.
-    #[error("log level {level:?} is not understood (such as info,openraft=warn)")]
+    #[error("invalid log level {level:?} (example: info,openraft=warn)")]
     Level {
         /// The configured log level.
         level: String,
@@ -42,7 +42,7 @@ pub enum LoggingError {
         source: tracing_subscriber::filter::ParseError,
     },
     /// `log.traces` is not a valid collector endpoint.
-    #[error("log.traces {endpoint:?} is not understood (such as http://127.0.0.1:4317)")]
+    #[error("invalid log.traces endpoint {endpoint:?} (example: http://127.0.0.1:4317)")]
     Traces {
         /// The configured endpoint.
         endpoint: String,
@@ -136,7 +136,7 @@ impl FormatTime for Milliseconds {
 
 /// Returns the timestamp for a log line. It affects no logic, so it reads the system clock
 /// directly.
-#[expect(clippy::disallowed_methods, reason = "a named clock: it only ends up in a line of text")]
+#[expect(clippy::disallowed_methods, reason = "the time is only used for log timestamps")]
 fn now() -> String {
     format!("{:.3}", jiff::Timestamp::now())
 }
@@ -266,7 +266,7 @@ pub(crate) mod tests {
             ["of openraft", "of Muster", "in detail"].map(|line| text.contains(line))
         };
         assert_eq!(lines(&Log::default().level), [false, true, false]);
-        assert_eq!(lines("debug"), [false, true, true], "only who names openraft hears it");
+        assert_eq!(lines("debug"), [false, true, true], "openraft is logged only if named explicitly");
         assert_eq!(lines("info,openraft=warn"), [true, true, false]);
     }
 

@@ -28,7 +28,9 @@ pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     match command {
         StorageCommand::LeadAlone(args) => lead_alone::run(args).await,
         // The CLI handles this command itself: it calls `backup` and writes the file.
-        StorageCommand::Backup(_) => Err(Failure::new(Exit::Failed, "this command has a runner of its own").into()),
+        StorageCommand::Backup(_) => {
+            Err(Failure::new(Exit::Failed, "internal error: storage backup was dispatched to the wrong handler").into())
+        }
     }
 }
 

@@ -132,7 +132,9 @@ impl Server {
                 fleet.filter(|fleet| is_recorded || fleet.epochs.values().any(|keys| keys.contains_key(&self.id)))?;
             let anchors = keyring::anchors(&fleet);
             anchors
-                .inspect_err(|err| tracing::error!(err = %format!("{err:#}"), "the fleet's authorities can't be used"))
+                .inspect_err(
+                    |err| tracing::error!(err = %format!("{err:#}"), "failed to load the fleet's CA certificates"),
+                )
                 .ok()
         });
     }
@@ -169,12 +171,12 @@ impl Server {
 
 /// The error returned when a request that needs a voter reaches a learner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this server is not a voter; call a voter: `muster server list` names them")]
+#[error("this server is not a voter; call a voter: see `muster server list`")]
 pub struct NotAVoter;
 
 /// The error returned when an operation needs the leader and it is unreachable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("only the leader knows this, and {}", leader.map_or_else(|| "there is none now".to_owned(), |id| format!("server {id} was not reached")))]
+#[error("this request needs the leader, but {}", leader.map_or_else(|| "no leader is elected".to_owned(), |id| format!("server {id} is unreachable")))]
 pub struct NotHere {
     /// The ID of the last known leader, if any.
     pub leader: Option<u64>,

@@ -60,7 +60,7 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     let mut machines = Machines::new(memory.as_ref().unwrap_or(&home).path());
     let mut servers = Servers::new(home.path())?;
     if let Some(memory) = &memory {
-        eprintln!("So many machines can't share one disk: their files are in memory, in {}.", memory.path().display());
+        eprintln!("Too many machines for one disk: storing their files in memory, in {}.", memory.path().display());
     }
     let outcome = match fleet {
         Some(context) => on_fleet(&args, fault, &context, &mut servers, &mut machines).await,
@@ -82,8 +82,8 @@ fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
         None if can_lose_leader => Ok(Fault::LeaderKilled),
         None => Ok(Fault::None),
         Some(Fault::LeaderKilled | Fault::LeaderFrozen) if !can_lose_leader => {
-            let why = "only a demo that starts three servers or more can kill or freeze the one that leads";
-            Err(Failure::new(Exit::Usage, why).with_next("leave out --on-fleet and --servers"))
+            let why = "killing or freezing the leader requires a demo that starts at least three servers";
+            Err(Failure::new(Exit::Usage, why).with_next("omit --on-fleet and --servers"))
         }
         Some(fault) => Ok(fault),
     }
@@ -95,7 +95,7 @@ fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let needed = u64::from(nodes) + u64::from(nodes / 4) + FILES_BESIDE;
     if let Some(most) = limit.maximum.filter(|most| *most < needed) {
-        let why = format!("{nodes} machines need {needed} open files, and a process may have {most} here");
+        let why = format!("{nodes} machines need {needed} open files, but the limit is {most}");
         return Err(Failure::new(Exit::Usage, why)
             .with_next("raise the limit (`ulimit -Hn`), or simulate fewer machines")
             .into());
@@ -156,7 +156,7 @@ async fn on_own_servers(
             if is_watched {
                 audience::wait(&pages).await;
                 if let Some(phase) = audience::slow_phase(args.nodes) {
-                    eprintln!("kubeadm's steps are slowed down, so that you can follow them.");
+                    eprintln!("The kubeadm steps are slowed down so that you can follow them.");
                     machines.phase = phase;
                 }
             }
@@ -164,7 +164,7 @@ async fn on_own_servers(
             is_over.set(true);
             if args.keep || is_watched {
                 let path = servers.context_file();
-                eprintln!("\nThe fleet and its page stay until you press Ctrl-C. In another terminal:");
+                eprintln!("\nThe fleet and its dashboard keep running until you press Ctrl-C. In another terminal:");
                 eprintln!("  MUSTER_CONFIG={} muster get nodes", path.display());
                 std::future::pending::<()>().await;
             }
@@ -195,8 +195,8 @@ async fn on_fleet(
     let session = Session::of_context(context, None)?;
     let cluster = format!("demo-{}", &request_id()[..8]);
     eprintln!(
-        "{} machines from this host, in cluster {cluster}. kubeadm is simulated; everything else is real.\n\
-         The cluster is deleted at the end. If this is killed: muster cluster delete {cluster} --force",
+        "{} machines from this host, in cluster {cluster}. kubeadm is simulated; everything else is real.\nThe \
+         cluster is deleted at the end. If this process is killed, run: muster cluster delete {cluster} --force",
         args.nodes
     );
     let outcome = tokio::select! {
@@ -211,7 +211,9 @@ async fn on_fleet(
         cluster: cluster.clone(),
     };
     let deleted = session.call(async |mut client| client.delete_cluster(delete.clone()).await).await;
-    outcome.and(deleted.map(drop).with_context(|| format!("cluster {cluster} is still there: muster cluster delete")))
+    outcome.and(
+        deleted.map(drop).with_context(|| format!("failed to delete cluster {cluster}; use `muster cluster delete`")),
+    )
 }
 
 async fn play(
@@ -227,7 +229,7 @@ async fn play(
     let spec = spec(cluster, args);
     let applied = create(session, &spec).await?;
     let pin = applied.ca_pins.first().map_or("", String::as_str);
-    eprintln!("Cluster {cluster} has its CA ({pin}), tokens and certificate key; none of its machines exists yet.");
+    eprintln!("Created cluster {cluster} with its CA ({pin}), tokens and certificate key; it has no machines yet.");
     let own = servers.enrolment_urls();
     let endpoint =
         EnrolmentEndpoint::new(if own.is_empty() { &status.enrolment_urls } else { &own }, &status.root_pin)?;
@@ -297,7 +299,7 @@ fn spec(cluster: &str, args: &RehearseArgs) -> ClusterSpec {
 async fn create(session: &Session, spec: &ClusterSpec) -> anyhow::Result<Cluster> {
     let request = ApplyClusterRequest { request_id: request_id(), spec: Some(spec.into()), ..Default::default() };
     let applied = session.call(async |mut client| client.apply_cluster(request.clone()).await).await?;
-    applied.cluster.context("the server's answer has no cluster")
+    applied.cluster.context("the server's response contains no cluster")
 }
 
 /// Creates an enrolment token for one node or, if `node` is empty, for the whole pool. Only its

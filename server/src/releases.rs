@@ -56,7 +56,7 @@ impl Releases {
     pub fn open(&self, brought: &Path, kept: &Path) -> anyhow::Result<()> {
         let releases = take_over(brought, kept)?;
         if let Some(current) = releases.first() {
-            tracing::info!(release = %current.name, files = current.files.len(), "machines can boot with this server's files");
+            tracing::info!(release = %current.name, files = current.files.len(), "serving network boot files");
         }
         // Only the first call has an effect.
         let _ = self.0.set(releases);
@@ -96,7 +96,7 @@ impl Release {
         for file in &all {
             let content = fs::read(folder.join(&file.name)).with_context(|| file.name.clone())?;
             if digest(&content) != file.sha256 {
-                bail!("{} is damaged: {SUMS} has another digest of it", file.name);
+                bail!("{} is damaged: its digest does not match {SUMS}", file.name);
             }
         }
         let of_all = digest(text.as_bytes());
@@ -130,7 +130,7 @@ fn parse(line: &str) -> anyhow::Result<ReleaseFile> {
         Some((sha256, name)) if sha256.len() == 64 && is_plain(name) => {
             Ok(ReleaseFile { name: name.to_owned(), sha256: sha256.to_lowercase() })
         }
-        _ => bail!("{line:?} in {SUMS} is no digest with a plain file name"),
+        _ => bail!("{line:?} in {SUMS} is not a digest followed by a plain file name"),
     }
 }
 
@@ -144,7 +144,7 @@ fn remove_folder(folder: &Path) -> anyhow::Result<()> {
 
 fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
     let present = Release::read(brought, env!("CARGO_PKG_VERSION")).unwrap_or_else(|error| {
-        tracing::error!(folder = %brought.display(), "the files for machines that boot are not used: {error:#}");
+        tracing::error!(folder = %brought.display(), "ignoring the package's network boot files: {error:#}");
         None
     });
     if present.is_none() && !kept.exists() {
@@ -177,7 +177,7 @@ fn before(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>
         match Release::read(&entry.path(), version) {
             Ok(Some(release)) if release.name == name => found.push((entry.metadata()?.modified()?, release)),
             Ok(_) | Err(_) => {
-                tracing::warn!(folder = %entry.path().display(), "a damaged copy of files for machines that boot is removed");
+                tracing::warn!(folder = %entry.path().display(), "removing a damaged copy of the network boot files");
                 remove_folder(&entry.path())?;
             }
         }
@@ -223,7 +223,7 @@ mod tests {
             assert_eq!(agents(&open(mk_package(agent).path(), &kept)), served);
         }
         let without = open(Path::new("/does/not/exist"), &kept);
-        assert_eq!(without.all().len(), 2, "what was pasted still works");
+        assert_eq!(without.all().len(), 2, "saved boot URLs still work");
         assert_eq!(fs::read_dir(&kept).unwrap().count(), 2);
     }
 
@@ -234,7 +234,7 @@ mod tests {
         let package = mk_package("agent");
         let copy = open(package.path(), &kept).all()[0].path("muster-agent-x86_64").unwrap();
         fs::write(&copy, "else").unwrap();
-        assert_eq!(agents(&open(package.path(), &kept)), ["agent"], "taken anew from the package");
+        assert_eq!(agents(&open(package.path(), &kept)), ["agent"], "copied again from the package");
         fs::write(package.path().join("muster-agent-x86_64"), "else").unwrap();
         fs::write(&copy, "else").unwrap();
         assert!(open(package.path(), &kept).all().is_empty());

@@ -199,7 +199,7 @@ mod tests {
         old.take_place();
         assert!(
             old.replaced.is_cancelled() && !new.replaced.is_cancelled(),
-            "the newest has the place, whoever asks last"
+            "the newest session wins, regardless of call order"
         );
         drop(old);
         assert!(sessions.attached().contains(&node));

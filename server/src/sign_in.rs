@@ -70,7 +70,8 @@ impl SignIn {
         if !certificate.is_for(host) {
             tracing::warn!(
                 host,
-                "the certificate of [dashboard] is for another name, and browsers will say so: set `url` there"
+                "the [dashboard] certificate does not match this host name, so browsers will warn: set `url` under \
+                 [dashboard]"
             );
         }
         let url = format!("https://{authority}");

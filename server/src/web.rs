@@ -141,7 +141,7 @@ impl Room {
                     };
                 }
                 Err(error) => {
-                    tracing::warn!(err = %error, "a connection for health or metrics could not be accepted");
+                    tracing::warn!(err = %error, "failed to accept a health or metrics connection");
                     sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -160,7 +160,7 @@ async fn seated(State(seat): State<Arc<Seat>>, request: Request, next: Next) -> 
     if seat.place.get_or_init(|| seat.asking.take(seat.from)).is_some() {
         return next.run(request).await;
     }
-    let why = "too many connections from this address, or in all\n";
+    let why = "too many connections from this address or in total\n";
     (StatusCode::SERVICE_UNAVAILABLE, [(header::CONNECTION, "close")], why).into_response()
 }
 

@@ -22,7 +22,7 @@ serve
 muster cluster import old --kubeconfig "$WORK/admin.conf" --pki "$WORK/ssl" 2>&1 | tee "$WORK/import.txt"
 check "it is for workers only" "$(says import.txt 'only workers can be added: its certificatesDir is /etc/kubernetes/ssl')" 1
 check "kube-proxy's address is named" "$(says import.txt 'kube-proxy looks for the API at 127.0.0.1:6443')" 1
-check "its API server is as kubeadm-config says" "$(says import.txt 'kubeadm-config lacks\|would get\|another')" 0
+check "its API server is as kubeadm-config says" "$(says import.txt 'kubeadm-config lacks\|would get\|another\|differs from the one')" 0
 proxy_server 192.0.2.11 # The lab has no local load balancer on each node.
 
 section "the machines"

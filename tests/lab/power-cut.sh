@@ -49,7 +49,7 @@ START=$(date +%s)
 node on n1
 for n in "${WORKERS[@]}"; do boots "$n"; done
 for _ in $(seq 180); do [ "$(muster events | grep -c NodeCameBack)" != 3 ] || break; sleep 1; done
-muster status | grep -A2 'coming back' || true
+muster status | grep -A2 'rejoining' || true
 all_ready
 echo "all Ready $(( $(date +%s) - START )) s after power on"
 have_labels

@@ -13,7 +13,7 @@ LIFE=$((${LIFETIME%m} * 60))
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 works() { local what=$1; shift; check "$what" "$(retry 90 "$@" && echo yes || "$@" 2>&1 | tail -n 3)" yes; }
-renewed() { [ "$(muster events | grep -c 'renew-certificates) is done')" -ge "$1" ]; } # NUMBER of renewals so far
+renewed() { [ "$(muster events | grep -c 'renew-certificates) completed')" -ge "$1" ]; } # NUMBER of renewals so far
 pid() { node exec "$1" pgrep -f "^[^ ]*$2[^ ]* --" || true; }                          # NODE PROGRAM
 pids() { for n in "${NODES[@]}"; do for program; do pid "$n" "$program"; done; done | xargs; }
 certificates() { # NODE: end, seconds of validity and kind of key, a line for each file

@@ -51,7 +51,7 @@ section "a voter is destroyed, and its machine installed anew: same hardware, ot
 ADDRESS_OF_N2=$(node exec n2 cat /sys/class/net/eth0/address); node down n2
 await "etcd is seen without it" "muster etcd list lab | grep -i 'n2.*no'"
 MAC=$ADDRESS_OF_N2 machine n2; new_token n2 cp; agent n2
-await "it waits for an operator" "muster get nodes 2>&1 | grep 'is silent'"
+await "it waits for an operator" "muster get nodes 2>&1 | grep 'is not responding'"
 muster get nodes
 ID=$(muster get nodes -o json | python3 -c 'import json,sys
 print(next(n["id"] for n in json.load(sys.stdin)["items"] if n.get("phase")=="PendingApproval"))')

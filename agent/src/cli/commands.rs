@@ -49,13 +49,13 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
     drop(sd_notify::notify(&[NotifyState::Ready]));
     let end_of_run = tokio::select! {
         end_of_run = session::run(settings, executor, shutdown) => end_of_run,
-        () = at_once.cancelled() => return end(1, "ended at once; the next start finds out what became of a running call"),
+        () = at_once.cancelled() => return end(1, "forced exit; an interrupted job is recovered on the next start"),
     };
     match end_of_run {
         Ok(Outcome::Ready { node_name }) => {
             end(0, &format!("node {node_name} is Ready, and the server has recorded it"))
         }
-        Ok(Outcome::Stopped) => end(0, "stopped; start it again and it goes on where it was"),
+        Ok(Outcome::Stopped) => end(0, "stopped; start the agent again to resume"),
         Err(error) => end_with(&error),
     }
 }
@@ -132,7 +132,7 @@ pub(super) async fn preflight(place: &Folders, output: OutputFormat) -> ExitCode
     if report.passes() {
         return ExitCode::SUCCESS;
     }
-    end(3, "this machine cannot join yet; mend the findings marked \"holds the join back\" and look again")
+    end(3, "this machine cannot join yet; fix the findings that are not warnings and run the check again")
 }
 
 fn print_rows(rows: &[Row]) {
@@ -230,7 +230,7 @@ fn show_payload(step: &str, payload: &Payload) -> String {
 
 pub(super) async fn reset(place: &Folders, yes: bool, force: bool) -> ExitCode {
     if !yes && !confirmed() {
-        return end(2, "nothing was done; say yes, or give --yes");
+        return end(2, "reset cancelled; type yes at the prompt, or pass --yes");
     }
     // A running agent would rewrite its journal, or begin the next step.
     let _lock = match StateLock::take(&place.state_dir, 0) {
@@ -279,7 +279,8 @@ fn forget(place: &Folders) -> ExitCode {
         }
         _ => end(
             0,
-            "the machine was reset and its identity forgotten; its Node and its record in the fleet remain until removed there",
+            "the machine was reset and its identity deleted; its Node object and fleet record must be removed \
+             separately",
         ),
     }
 }
@@ -288,7 +289,7 @@ fn confirmed() -> bool {
     if !std::io::stdin().is_terminal() {
         return false;
     }
-    print!("Reset this machine and forget its identity? Type yes: ");
+    print!("Reset this machine and delete its identity? Type yes: ");
     // If the prompt cannot be shown, treat the answer as no.
     if std::io::stdout().flush().is_err() {
         return false;

@@ -44,7 +44,12 @@ fn page(facts: &Facts, status: Option<&Status>, now_ms: u64) -> String {
     // The host name is the heading.
     let mut rows = Facts { hostname: String::new(), ..facts.summary() }.rows();
     match status {
-        None => rows.push(("State", "no agent has run here yet: it starts where a kernel argument, a credential or /etc/muster/agent.toml names a server".to_owned())),
+        None => rows.push((
+            "State",
+            "the agent has not run yet: it starts when a kernel argument, a credential or /etc/muster/agent.toml \
+             names a server"
+                .to_owned(),
+        )),
         Some(status) => {
             let node = [&status.cluster, &status.node].map(String::as_str).join("/");
             // The fingerprint is wider than the console, so it is split across 2 lines for visual

@@ -22,7 +22,7 @@ pub(super) struct Environment {
 
 impl Environment {
     /// Reads the environment of this process. Values that are not UTF-8 are ignored.
-    #[expect(clippy::disallowed_methods, reason = "this is the one place that reads it")]
+    #[expect(clippy::disallowed_methods, reason = "the only place that reads the environment")]
     pub(super) fn of_process() -> Self {
         let text = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let setting = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {

@@ -97,22 +97,20 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Faile
     // Create the symlink directly, because systemctl cannot manage a system that is not running.
     enable(&units, Path::new(packaged.unwrap_or("/etc/systemd/system")))?;
     if !is_own {
-        return Ok(format!("installed as {place} in {}; it starts with that system", args.root.display()));
+        return Ok(format!("installed as {place} in {}; the agent starts when that system boots", args.root.display()));
     }
     if !Path::new("/run/systemd/system").exists() {
         return Ok(format!(
-            "installed as {place}, and NOT started, because systemd does not run here (as in a chroot, a container or WSL); it \
-             starts when this system boots with systemd"
+            "installed as {place}, but NOT started, because systemd is not running (chroot, container or WSL); the \
+             agent starts when this system boots with systemd"
         ));
     }
     systemctl(&["daemon-reload"])?;
     systemctl(&["restart", UNIT])?;
     if systemctl(&["is-active", UNIT]).is_err() {
-        return Ok(format!(
-            "installed as {place}, and {UNIT} does not run yet: `systemctl status muster-agent` says why"
-        ));
+        return Ok(format!("installed as {place}, but {UNIT} is not active yet: see `systemctl status muster-agent`"));
     }
-    Ok("installed, and started as muster-agent.service; `muster-agent console` shows what it waits for".to_owned())
+    Ok("installed and started muster-agent.service; run `muster-agent console` to see its status".to_owned())
 }
 
 /// Returns the unit text with the absolute path of the binary. systemd searches only a few
@@ -134,7 +132,7 @@ fn hand_over() -> Result<String, Failed> {
     let units = Path::new("/run/systemd/system");
     write(&units.join(UNIT), 0o644, unit_for(&copied).as_bytes())?;
     enable(units, units)?;
-    Ok("the next system has the agent too".to_owned())
+    Ok("installed the agent in /run for the system that boots next".to_owned())
 }
 
 fn copy(program: &Path, to: &Path) -> Result<(), Failed> {

@@ -18,18 +18,18 @@ pub(super) fn refusal(command: &Command, is_root: bool, has_variables: bool) -> 
     };
     let mut sentence = if told.is_some_and(|told| told.token_file.as_deref() == Some(Path::new("-"))) {
         format!(
-            "this needs root, and the token was not used. A sudo at the start of the line counts only for echo; write it after the \
-             bar: `echo TOKEN | sudo muster-agent {word} …`"
+            "this command requires root; the token was not used. A sudo at the start of the line applies only to \
+             echo, so put it after the pipe: `echo TOKEN | sudo muster-agent {word} …`"
         )
     } else {
-        format!("this needs root, and nothing was done: `sudo muster-agent {word} …`")
+        format!("this command requires root: run `sudo muster-agent {word} …`")
     };
     if has_variables {
-        sentence += ". sudo drops the variables MUSTER_AGENT_…, unless it is given --preserve-env";
+        sentence += ". sudo drops the MUSTER_AGENT_… variables unless you pass --preserve-env";
     }
     // The PATH of sudo lacks /usr/local/bin on RHEL and SUSE, and /opt/bin nearly everywhere.
     if let Some(program) = std::env::current_exe().ok().filter(|program| !program.starts_with("/usr/bin")) {
-        sentence += &format!(". If sudo does not find the program, write {}", program.display());
+        sentence += &format!(". If sudo cannot find the binary, use its full path {}", program.display());
     }
     Some(sentence)
 }

@@ -48,33 +48,35 @@ pub struct Surroundings {
 pub enum SettingsError {
     /// No server address is configured.
     #[error(
-        "no server is known: give --server https://boot.example:9443, MUSTER_AGENT_SERVER or muster.server= on the kernel command line"
+        "no server is configured: set --server https://boot.example:9443, MUSTER_AGENT_SERVER or muster.server= on \
+         the kernel command line"
     )]
     NoServer,
     /// No CA pin is configured.
     #[error(
-        "no pin is known: give --ca-hash sha256:…, MUSTER_AGENT_CA_HASH or muster.ca= on the kernel command line; `muster pin` prints it"
+        "no CA pin is configured: set --ca-hash sha256:…, MUSTER_AGENT_CA_HASH or muster.ca= on the kernel command \
+         line; `muster pin` prints it"
     )]
     NoPin,
     /// A server address is invalid.
     #[error(transparent)]
     Url(#[from] UrlError),
     /// The CA pin is invalid.
-    #[error("the CA hash cannot be used: {0}")]
+    #[error("invalid CA hash: {0}")]
     Pin(#[from] muster_trust::PinError),
     /// The requested role is invalid.
-    #[error("\"{0}\" is no role: write auto, worker or control-plane")]
+    #[error("invalid role \"{0}\": use auto, worker or control-plane")]
     Role(String),
     /// A label is not of the form `key=value`.
-    #[error("\"{0}\" is no label: write k=v,k=v")]
+    #[error("invalid label \"{0}\": use k=v,k=v")]
     Labels(String),
     /// The value of `no-etcd-tunnel` is not a boolean.
     #[error("invalid value \"{0}\" for no-etcd-tunnel: use true or false")]
     NoEtcdTunnel(String),
     /// The token was passed as a command-line argument, which is insecure.
     #[error(
-        "a token is not taken as an argument, because everybody on the machine can read arguments: `echo TOKEN | muster-agent run … \
-         --token-file -`, or MUSTER_AGENT_TOKEN"
+        "--token is not accepted, because every local user can read process arguments: use `echo TOKEN | \
+         muster-agent run … --token-file -`, or MUSTER_AGENT_TOKEN"
     )]
     TokenArgument,
     /// The token could not be read.

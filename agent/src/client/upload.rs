@@ -37,20 +37,23 @@ impl Upload {
     pub(crate) async fn send(&self, id: &str, it: Described, mut plain: impl AsyncRead + Unpin) -> Result<(), String> {
         let Described { bytes: mut left, revision, rehearsed } = it;
         let public = hex::decode(id).ok().and_then(|key| SealingPublicKey::from_bytes(&key).ok());
-        let public = public.ok_or("the server named no key for the snapshot")?;
+        let public = public.ok_or("the server sent no valid encryption key for the snapshot")?;
         let mut encryptor = Encryptor::new(&public).map_err(|error| error.to_string())?;
         let mut client = JoinServiceClient::new(self.channel.clone());
         let (total_bytes, mut offset) = (encrypted_bytes(left), 0);
         while offset < total_bytes {
             let mut read = Zeroizing::new(vec![0; usize::try_from(left.min(PIECE_BYTES)).unwrap_or_default()]);
-            plain.read_exact(&mut read).await.map_err(|error| format!("cannot read the snapshot again: {error}"))?;
+            plain
+                .read_exact(&mut read)
+                .await
+                .map_err(|error| format!("cannot read the snapshot for upload: {error}"))?;
             left -= read.len() as u64;
             let data = encryptor.push(&read, left == 0).map_err(|error| error.to_string())?;
             let next = offset + data.len() as u64;
             let piece = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
             let answer = timeout(PIECE_LIMIT, client.put_snapshot(piece)).await;
-            let answer = answer.map_err(|_| "the server does not answer a piece of the snapshot")?;
-            answer.map_err(|status| format!("the server does not take the snapshot: {}", status.message()))?;
+            let answer = answer.map_err(|_| "timed out uploading a snapshot chunk")?;
+            answer.map_err(|status| format!("the server rejected the snapshot: {}", status.message()))?;
             offset = next;
         }
         Ok(())

@@ -28,7 +28,7 @@ pub(super) fn refuse_absolute_links(root: &Path, path: &Path) -> io::Result<()> 
         return Ok(());
     };
     let (link, root) = (link.display(), root.display());
-    Err(io::Error::other(format!("{link} is a link that leads out of {root}: make the link relative, or use a mount")))
+    Err(io::Error::other(format!("symlink {link} points outside {root}: make the link relative, or use a mount")))
 }
 
 pub(super) fn entries(dir: &Path) -> io::Result<Vec<Entry>> {

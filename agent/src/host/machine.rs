@@ -99,7 +99,7 @@ impl Machine {
             files::make_directory(dir, 0o755)?;
             // A symlink in the mounted root must not lead to this host's own files.
             if !fs::canonicalize(dir)?.starts_with(fs::canonicalize(&self.root)?) {
-                let why = format!("{} leads out of {}", dir.display(), self.root.display());
+                let why = format!("{} resolves to a path outside {}", dir.display(), self.root.display());
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
             }
         }
@@ -124,7 +124,7 @@ impl Machine {
     /// is not `/`.
     fn command(&self, call: &Call) -> io::Result<(PathBuf, Vec<String>)> {
         let path = self.find(call.program).ok_or_else(|| {
-            io::Error::new(io::ErrorKind::NotFound, format!("there is no {} on this machine", call.program))
+            io::Error::new(io::ErrorKind::NotFound, format!("{} is not installed on this machine", call.program))
         })?;
         if !self.is_elsewhere() {
             return Ok((path, call.arguments.clone()));

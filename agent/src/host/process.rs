@@ -165,12 +165,12 @@ pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
         for pid in orphans {
             tracing::warn!(
                 pid = pid.as_raw_nonzero().get(),
-                "ending a call that an earlier life of this agent left running"
+                "terminating a process left by an earlier run of this agent"
             );
             let _gone = kill_process(pid, signal);
         }
         if asked.elapsed() > GRACE * 4 {
-            tracing::error!("a call of an earlier life cannot be ended; going on");
+            tracing::error!("cannot terminate a process left by an earlier run; continuing");
             return;
         }
         sleep(Duration::from_millis(100)).await;

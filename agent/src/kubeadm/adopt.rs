@@ -25,7 +25,7 @@ impl Kubeadm {
         for file in &job.payload.files {
             let own = certificates(&self.host.read(&file.path).unwrap_or_default());
             if !certificates(&file.content).iter().any(|expected| own.contains(expected)) {
-                return refuse(format!("this control plane is of another cluster: {} differs", file.path));
+                return refuse(format!("this control plane belongs to another cluster: {} differs", file.path));
             }
         }
         if let Some(problem) = self.etcd_alarm().await {
@@ -44,7 +44,7 @@ impl Kubeadm {
         let fix = "for NOSPACE, run `etcdctl defrag` and `etcdctl alarm disarm`; for CORRUPT, restore another snapshot";
         match self.host.etcd_report().await {
             Ok(report) if report.members.iter().all(|it| it.status.is_none()) => {
-                Some("etcd gives no status".to_owned())
+                Some("no etcd member returned its status".to_owned())
             }
             Ok(report) => alarm(&report).map(|alarm| format!("etcd has the alarm {alarm} and refuses writes: {fix}")),
             Err(error) => Some(error.to_string()),

@@ -12,74 +12,81 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["inotify", "too many open files"], "raise fs.inotify.max_user_instances in /etc/sysctl.d"),
     (&["inotify", "no space left"], "raise fs.inotify.max_user_watches in /etc/sysctl.d"),
     (&["no space left on device"], "free space or inodes on that disk (`df -h`, `df -i`)"),
-    (&["running with swap on"], "`swapoff -a` and take it out of /etc/fstab, or set kubeadm.kubelet.failSwapOn to false"),
+    (&["running with swap on"], "run `swapoff -a` and remove swap from /etc/fstab, or set kubeadm.kubelet.failSwapOn to false"),
     (&["cgroup v1"], "boot with systemd.unified_cgroup_hierarchy=1, or set kubeadm.kubelet.failCgroupV1 to false"),
     (&["cgroups v1"], "boot with systemd.unified_cgroup_hierarchy=1"),
     (&["missing required cgroups", "memory"], OF_MEMORY),
     (&["memory cgroup"], OF_MEMORY),
-    (&["failed to parse kernel config"], "install the kernel's /boot/config-VERSION, or name SystemVerification in ignorePreflightErrors"),
-    (&["Reserved Cgroup"], "make that cgroup (a slice of systemd) on the machine, or leave only pods in kubeadm.kubelet.enforceNodeAllocatable"),
-    (&["invalid Node Allocatable"], "this machine has less than is reserved: lower kubeReserved, systemReserved and evictionHard in kubeadm.kubelet"),
+    (&["failed to parse kernel config"], "install the kernel's /boot/config-VERSION, or add SystemVerification to ignorePreflightErrors"),
+    (&["Reserved Cgroup"], "create that cgroup (a systemd slice) on the machine, or list only pods in \
+         kubeadm.kubelet.enforceNodeAllocatable"),
+    (&["invalid Node Allocatable"], "the reservations exceed this machine's capacity: lower kubeReserved, systemReserved and evictionHard in \
+         kubeadm.kubelet"),
     (&["root container [kubepods]"], OF_CGROUPS),
     (&["top level QOS containers"], OF_CGROUPS),
     (&["ubsystem", "cgroup", "not mounted"], OF_CGROUPS),
     (&["failed to get rootfs info"], "mount ext4 or XFS at /var/lib/kubelet, or set kubeadm.kubelet.localStorageCapacityIsolation to false"),
     (&["/proc/sys/", "read-only file system"], "this machine is a container: make /proc/sys writable, or set the feature gate KubeletInUserNamespace"),
-    (&["read-only file system"], "mount a writable file system there; `dmesg` says if a disk has failed"),
+    (&["read-only file system"], "mount a writable file system there; check `dmesg` for disk errors"),
     (&["too many open files"], "raise fs.inotify.max_user_instances in /etc/sysctl.d, and LimitNOFILE of that service"),
     (&["Failed at step EXEC"], OF_PROGRAM),
     (&["Failed to locate executable"], OF_PROGRAM),
     (&["microarchitecture"], OF_PROCESSOR),
     (&["CPU does not support"], OF_PROCESSOR),
-    (&["/dev/kmsg"], "pass /dev/kmsg into the container that this machine is, or link it to /dev/console"),
+    (&["/dev/kmsg"], "pass /dev/kmsg into this machine's container, or link it to /dev/console"),
     (&["invalid kernel flag"], "set the named values in /etc/sysctl.d, or protectKernelDefaults to false in kubeadm.kubelet"),
     (&["_manager_state"], "remove the named state file in /var/lib/kubelet, which an earlier kubelet wrote"),
-    (&["exec format error"], "the program or image is for another processor (`uname -m`), or a power loss has damaged the image: remove its containers, then the image"),
+    (&["exec format error"], "the binary or image is for another architecture (`uname -m`), or a power loss corrupted the image: remove \
+         its containers, then the image"),
     (&["apparmor_parser"], "install the package apparmor, and restart the container runtime"),
-    (&["resolv.conf", "no such file"], "make that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs"),
+    (&["resolv.conf", "no such file"], "create that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs"),
     (&["lookup localhost"], "add `127.0.0.1 localhost` to /etc/hosts"),
     (&["cannot assign requested address"], "no interface has that address: correct the node's `address` in the cluster file"),
     (&["node IP", "not found"], "no interface has that address: correct the node's `address` in the cluster file"),
-    (&["address already in use"], "stop the program that has this port (`ss -ltnp`)"),
+    (&["address already in use"], "stop the process that listens on this port (`ss -ltnp`)"),
     (&["not yet valid"], "compare the clocks of this machine and the control planes (`timedatectl`). If they agree, renew the certificate"),
     // Container runtime and images.
     (&["expected cgroupsPath"], "give the kubelet and the runtime the same cgroup driver: SystemdCgroup in /etc/containerd/config.toml"),
     (&["cgroup driver", "different"], "give the kubelet (cgroupDriver) and the container runtime the same cgroup driver"),
-    (&["runtime.v1.RuntimeService"], "take cri out of disabled_plugins in /etc/containerd/config.toml and restart containerd, which must be 1.6 or later"),
+    (&["runtime.v1.RuntimeService"], "remove cri from disabled_plugins in /etc/containerd/config.toml and restart containerd, which must be 1.6 \
+         or later"),
     (&["failed to load TOML"], OF_CONTAINERD),
     (&["invalid plugin config"], OF_CONTAINERD),
     (&["no runtime for"], OF_CONTAINERD),
-    (&["pivot_root"], "the system runs in its initramfs: let the image copy itself to a tmpfs or a disk, and switch_root to that"),
+    (&["pivot_root"], "the system runs from its initramfs: copy the root file system to a tmpfs or a disk at boot, and \
+         switch_root to it"),
     (&["seccomp", "sandbox"], "install a newer runc and libseccomp, and remove an older runc that comes first in the PATH"),
     (&["bpf_prog_query"], "boot a kernel with CONFIG_CGROUP_BPF"),
-    (&["d_type"], "put /var/lib/containerd on ext4, or on XFS that was made with `-n ftype=1`"),
-    (&["no match for platform"], "that image has no build for this machine's processor (`uname -m`): copy all architectures to the registry"),
+    (&["d_type"], "put /var/lib/containerd on ext4, or on XFS created with `-n ftype=1`"),
+    (&["no match for platform"], "that image has no build for this machine's architecture (`uname -m`): copy all architectures to the registry"),
     (&["runc", "executable file not found"], "install runc"),
     (&["overlay", "invalid argument"], "put /var/lib/containerd on ext4 or XFS, or choose another snapshotter in containerd's settings"),
-    (&["sandbox image"], "the runtime pulls this image by its own setting, not by imageRepository: set sandbox_image in /etc/containerd/config.toml \
-        (pause_image for CRI-O) to one that it can pull, and restart it"),
-    (&["pull", "HTTP response to HTTPS"], "that registry has no TLS: name it with http:// in /etc/containerd/certs.d/HOST/hosts.toml, \
-        and set the registry's config_path in /etc/containerd/config.toml to /etc/containerd/certs.d"),
-    (&["pull", "x509:"], "add the authority of the registry, or of a proxy that inspects TLS, to the machine's trusted ones, and restart the runtime"),
-    (&["pull", "429 Too Many"], "the registry limits pulls: wait, or give the runtime a mirror"),
+    (&["sandbox image"], "the runtime ignores imageRepository for this image: set sandbox_image in /etc/containerd/config.toml \
+         (pause_image for CRI-O) to an image that it can pull, and restart the runtime"),
+    (&["pull", "HTTP response to HTTPS"], "that registry has no TLS: list it with http:// in /etc/containerd/certs.d/HOST/hosts.toml, and set the \
+         registry's config_path in /etc/containerd/config.toml to /etc/containerd/certs.d"),
+    (&["pull", "x509:"], "add the CA of the registry, or of a TLS-inspecting proxy, to the machine's trust store, and restart the \
+         runtime"),
+    (&["pull", "429 Too Many"], "the registry is rate-limiting pulls: wait, or configure a registry mirror"),
     (&["pull", "authoriz"], "give the container runtime credentials for that registry; kubeadm uses no imagePullSecrets"),
     (&["pull image", ": not found"], "the registry lacks that image: check spec.kubernetes.version and imageRepository (`kubeadm config images list`)"),
     (&["ErrImageNeverPull"], "load that image into the runtime (`ctr -n k8s.io images import`)"),
     (&["failed to pull"], OF_IMAGES),
     // Configuration.
-    (&["unknown flag"], "take that flag out of extraArgs in the cluster file, or of /etc/default/kubelet"),
-    (&["unrecognized feature gate"], "take that feature gate out of the cluster's settings: this version does not have it"),
-    (&["node-labels"], "a kubelet may not give itself that label: take it out of node-labels, and write it under the pool's `labels`"),
+    (&["unknown flag"], "remove that flag from extraArgs in the cluster file, or from /etc/default/kubelet"),
+    (&["unrecognized feature gate"], "remove that feature gate from the cluster's settings: this version does not support it"),
+    (&["node-labels"], "a kubelet may not set that label on its own Node: move it from node-labels to the pool's `labels`"),
     (&["failed to validate kubelet configuration"], OF_KUBELET),
     (&["failed to load kubelet config file"], OF_KUBELET),
     (&["unable to load client CA file"], "put the cluster's ca.crt there, or set client-ca-file in kubeadm.join.nodeRegistration.kubeletExtraArgs"),
-    (&["not allowed to modify node"], "the kubelet has another name than its certificate: remove --hostname-override in /etc/default/kubelet, and /var/lib/kubelet/pki"),
+    (&["not allowed to modify node"], "the kubelet's node name does not match its certificate: remove --hostname-override in \
+         /etc/default/kubelet, and /var/lib/kubelet/pki"),
     (&["Could not process manifest"], "correct that file in /etc/kubernetes/manifests, or move it away"),
-    (&["hostPath type check failed"], "make that path on the machine, or correct pathType of the volume in extraVolumes"),
+    (&["hostPath type check failed"], "create that path on the machine, or correct pathType of the volume in extraVolumes"),
     (&["unable to transform key"], "give this control plane the same encryption configuration as the others, with all their keys"),
-    (&["encryption provider config", "pars"], "copy the encryption configuration of a control plane that runs; a key is 32 bytes in base64"),
+    (&["encryption provider config", "pars"], "copy the encryption configuration from a running control plane; a key is 32 bytes in base64"),
     (&["audit policy", "decod"], "correct the audit policy: it needs `apiVersion: audit.k8s.io/v1`, `kind: Policy` and rules"),
-    (&["admission plugin", "unknown"], "take that plugin out of enable-admission-plugins: this version does not have it"),
+    (&["admission plugin", "unknown"], "remove that plugin from enable-admission-plugins: this version does not support it"),
     (&["must match public address family"], "give the node an `address` in the family of the first serviceSubnet"),
     // etcd.
     (&["database space exceeded"], "compact and defragment etcd, then `etcdctl alarm disarm`"),
@@ -87,60 +94,63 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["member count is unequal"], OF_MEMBERS),
     (&["has already been bootstrapped"], OF_MEMBERS),
     (&["permanently removed"], OF_MEMBERS),
-    (&["etcd endpoints", "annotation"], "the Pods of etcd need the annotation kubeadm.kubernetes.io/etcd.advertise-client-urls; name an etcd that runs elsewhere as etcd.external"),
-    (&["log of etcd", "bad certificate"], "the members of etcd have different authorities, or call from other addresses than their certificates name: compare etcd/ca.crt and each node's `address`"),
-    (&["slow fdatasync"], "etcd's disk is too slow: put its folder on an SSD"),
-    (&["log of etcd", "permission denied"], "give etcd's folder to root with mode 0700; with SELinux, label it container_file_t"),
-    (&["log of kube-", "no such file"], "put that file on each control plane, and mount it by extraVolumes in the cluster file"),
-    (&["cluster ID mismatch"], "this etcd has data of another cluster: empty its folder, and remove its old member from the cluster"),
+    (&["etcd endpoints", "annotation"], "the etcd Pods need the annotation kubeadm.kubernetes.io/etcd.advertise-client-urls; configure an external \
+         etcd under etcd.external"),
+    (&["log of etcd", "bad certificate"], "the etcd members have different CAs, or connect from addresses missing from their certificates: compare \
+         etcd/ca.crt and each node's `address`"),
+    (&["slow fdatasync"], "etcd's disk is too slow: put its data directory on an SSD"),
+    (&["log of etcd", "permission denied"], "make root the owner of etcd's data directory, with mode 0700; with SELinux, label it container_file_t"),
+    (&["log of kube-", "no such file"], "put that file on each control plane, and mount it with extraVolumes in the cluster file"),
+    (&["cluster ID mismatch"], "this etcd has another cluster's data: empty its data directory, and remove its old member from the cluster"),
     (&["log of kube-vip"], "check vip_interface in kube-vip's manifest; on the first control plane it needs super-admin.conf"),
     // Networking.
     (&["cluster-info", "system:anonymous"], OF_ANONYMOUS),
     (&["identity of the API Server", "Unauthorized"], OF_ANONYMOUS),
-    (&["x509:", "valid for"], "the certificate lacks the name that was called: call one that it has, or add it to apiServer.certSANs and make the certificate anew"),
-    (&["x509:", "unknown authority"], "another cluster, or a load balancer that ends TLS, may answer there: it must pass TCP through. Or remove an \
-        earlier cluster's files in /etc/kubernetes/pki and /var/lib/kubelet/pki"),
-    (&["HTTP response to HTTPS"], "something without TLS answers there: check the port, and set the load balancer to TCP"),
-    (&["TLS handshake timeout"], "large packets may be lost: compare the MTU on the way (`ip link`, `ping -M do -s 1472`)"),
+    (&["x509:", "valid for"], "the certificate is not valid for that name: use a name that it lists, or add the name to \
+         apiServer.certSANs and regenerate the certificate"),
+    (&["x509:", "unknown authority"], "that address may lead to another cluster, or to a load balancer that terminates TLS (use TCP \
+         passthrough). Otherwise remove an earlier cluster's files in /etc/kubernetes/pki and /var/lib/kubelet/pki"),
+    (&["HTTP response to HTTPS"], "that address does not serve TLS: check the port, and set the load balancer to TCP"),
+    (&["TLS handshake timeout"], "large packets may be lost: check the path MTU (`ip link`, `ping -M do -s 1472`)"),
     (&["no such host"], OF_NAMES),
     (&["lookup ", ":53"], OF_NAMES),
     (&["did not become Ready", "cni plugin not initialized"], "install a network plugin (`manifests` in the cluster file); if there is one, read the log of its Pod on this node"),
     (&["Error creating leases"], OF_STORAGE),
     (&["Unable to create storage backend"], OF_STORAGE),
-    (&["pod cidr not assigned"], "the network plugin needs spec.kubernetes.podSubnet in the cluster file, with room for this node"),
-    (&["cni/bin", "permission denied"], "give /opt/cni/bin to root, and mount it without noexec"),
-    (&["failed to find plugin"], "install the CNI plugins, and let bin_dir in containerd's settings name their folder"),
+    (&["pod cidr not assigned"], "the network plugin needs spec.kubernetes.podSubnet in the cluster file, with a free range for this node"),
+    (&["cni/bin", "permission denied"], "make root the owner of /opt/cni/bin, and mount it without noexec"),
+    (&["failed to find plugin"], "install the CNI plugins, and set bin_dir in containerd's settings to their directory"),
     (&["already has an IP address"], "remove the bridge of an earlier network plugin: `ip link delete cni0`"),
 ];
 
 const OF_MEMORY: &str = "add cgroup_enable=memory to the kernel's command line, and reboot";
-const OF_CGROUPS: &str = "the kubelet needs the controllers cpu, cpuset, memory and pids (/sys/fs/cgroup/cgroup.controllers): enable them \
-                          in the kernel, or delegate them to the container that this machine is";
-const OF_PROGRAM: &str =
-    "let ExecStart of that service name the program where it is (`systemctl cat kubelet`), and make it executable";
+const OF_CGROUPS: &str = "the kubelet needs the controllers cpu, cpuset, memory and pids (/sys/fs/cgroup/cgroup.controllers): enable \
+     them in the kernel, or delegate them to this machine's container";
+const OF_PROGRAM: &str = "set that service's ExecStart to the binary's actual path (`systemctl cat kubelet`), and make the binary \
+     executable";
 const OF_PROCESSOR: &str = "the image needs a newer processor: give a virtual machine the CPU type `host`";
 const OF_CONTAINERD: &str =
-    "correct /etc/containerd/config.toml (`containerd config default` prints a good one), and restart containerd";
-const OF_KUBELET: &str =
-    "correct that field under kubeadm.kubelet in the cluster file; of a cluster that runs, in ConfigMap kubelet-config";
-const OF_MEMBERS: &str =
-    "etcd still has an earlier member of this machine: `etcdctl member remove` it, and empty etcd's folder here";
-const OF_ANONYMOUS: &str =
-    "this cluster does not show cluster-info to anonymous callers: give the pool `discovery: file`";
-const OF_STORAGE: &str = "the API server does not reach etcd: mend what etcd's log names, or check the endpoints and certificates of etcd.external";
-const OF_NAMES: &str = "enter that name in DNS or in /etc/hosts of each machine, and check /etc/resolv.conf";
-const OF_IMAGES: &str = "try `crictl pull IMAGE` on the machine. The runtime's service needs a proxy or a mirror of its own; another registry \
-                         is kubeadm.cluster.imageRepository";
+    "correct /etc/containerd/config.toml (`containerd config default` prints a valid one), and restart containerd";
+const OF_KUBELET: &str = "correct that field under kubeadm.kubelet in the cluster file or, for a running cluster, in the kubelet-config \
+     ConfigMap";
+const OF_MEMBERS: &str = "etcd still lists an old member for this machine: run `etcdctl member remove`, and empty the local etcd data \
+     directory";
+const OF_ANONYMOUS: &str = "this cluster denies anonymous access to cluster-info: set `discovery: file` on the pool";
+const OF_STORAGE: &str = "the API server cannot reach etcd: fix the errors in etcd's log, or check the endpoints and certificates of \
+     etcd.external";
+const OF_NAMES: &str = "add that name to DNS or to /etc/hosts on each machine, and check /etc/resolv.conf";
+const OF_IMAGES: &str = "try `crictl pull IMAGE` on the machine. The runtime needs its own proxy or mirror settings; to use another \
+     registry, set kubeadm.cluster.imageRepository";
 
 /// Returns the default hint for `cause`, used when no pattern matches.
 const fn of_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::TokenExpired | Cause::TokenRejected | Cause::CertificateKeyGone | Cause::CertificateKeyMismatch => {
-            "Muster tries again with new credentials. If this repeats, check that the endpoint leads to this cluster, its clocks, and that \
-             its controller manager runs"
+            "Muster retries with new credentials. If this repeats, check that the endpoint points to this cluster, \
+             the clocks agree and the controller manager is running"
         }
         Cause::MalformedToken | Cause::MalformedPin | Cause::MalformedCertificateKey | Cause::PayloadUnreadable => {
-            "check that the agent is of the servers' release; if it is, report this with `muster support`"
+            "check that the agent and the servers run the same release; if they do, report this with `muster support`"
         }
         Cause::PinMismatch | Cause::ApiServerUntrusted => {
             "check that spec.kubernetes.endpoint leads to this cluster from this machine, and that a load balancer passes TLS through"
@@ -152,47 +162,52 @@ const fn of_cause(cause: Cause) -> &'static str {
             "set controlPlaneEndpoint in the ConfigMap kubeadm-config, and in the API servers' certificates"
         }
         Cause::CertificatesMissing | Cause::ExternalCa => {
-            "put the named files on the machine, or give the pool `certificates: direct` and Muster the whole PKI"
+            "put the named files on the machine, or set `certificates: direct` on the pool and give Muster the \
+             complete PKI"
         }
         Cause::InvalidConfiguration => {
-            "correct that field under spec.kubeadm in the cluster file, and `muster cluster apply` it"
+            "correct that field under spec.kubeadm in the cluster file, and run `muster cluster apply`"
         }
         Cause::UnsupportedVersion | Cause::KubeletTooNew | Cause::KubeadmMissing | Cause::KubeletMissing => {
-            "install kubeadm and the kubelet in the cluster's version"
+            "install kubeadm and the kubelet at the cluster's version"
         }
         Cause::KubectlMissing => "install kubectl, which applies strategic merge patches to static Pods",
         Cause::CsrNotApproved => {
-            "look at `kubectl get csr` and at the controller manager, and check that the kubelet reaches the endpoint"
+            "check `kubectl get csr`, the controller manager, and that the kubelet can reach the endpoint"
         }
         Cause::KubeletUnhealthy => {
-            "mend what the kubelet's log names (`muster logs NODE`, or `journalctl -u kubelet` on the machine)"
+            "fix the errors in the kubelet's log (`muster logs NODE`, or `journalctl -u kubelet` on the machine)"
         }
         Cause::ControlPlaneUnhealthy => {
-            "mend what the logs name (`muster logs NODE`). If they name nothing, check that the endpoint leads back to this machine, and \
-             the runtime's cgroup driver"
+            "fix the errors in the logs (`muster logs NODE`). If there are none, check the runtime's cgroup driver \
+             and that the endpoint routes back to this machine"
         }
         Cause::NameTaken => "give this machine another name, or `kubectl delete node` the other one if it is gone",
         Cause::LearnerNotInSync | Cause::TooManyLearners | Cause::EtcdUnhealthy => {
-            "open ports 2379 and 2380 between the control planes, both ways, and remove members of etcd that are gone (`etcdctl member list`)"
+            "open ports 2379 and 2380 between the control planes, both ways, and remove stale etcd members \
+             (`etcdctl member list`)"
         }
         Cause::ImagePull => OF_IMAGES,
         Cause::AlreadyJoined | Cause::Leftovers => {
             "if no cluster needs these files, remove them with `kubeadm reset -f`"
         }
-        Cause::ClusterExists => "approve a running control plane of this cluster, and `muster node adopt` it",
-        Cause::PortInUse => "stop the program that has this port (`ss -ltnp`)",
+        Cause::ClusterExists => "approve a running control plane of this cluster, and run `muster node adopt` for it",
+        Cause::PortInUse => "stop the process that listens on this port (`ss -ltnp`)",
         Cause::SystemVerification | Cause::PreflightFailed => {
-            "mend this on the machine, or name the check in ignorePreflightErrors of the cluster file"
+            "fix this on the machine, or add the check to ignorePreflightErrors in the cluster file"
         }
-        Cause::Swap => "`swapoff -a`, and take it out of /etc/fstab",
-        Cause::ContainerRuntime => "start the container runtime with its CRI, and check criSocket in the cluster file",
+        Cause::Swap => "run `swapoff -a` and remove swap from /etc/fstab",
+        Cause::ContainerRuntime => {
+            "start the container runtime with CRI enabled, and check criSocket in the cluster file"
+        }
         Cause::Forbidden => {
-            "give the named user that right; `muster cluster rbac CLUSTER` prints the bindings that a join needs"
+            "grant that permission to the named user; `muster cluster rbac CLUSTER` prints the bindings that a \
+             join needs"
         }
         Cause::DiskFull | Cause::FilesNotWritten => {
-            "check that this disk has space and can be written (`df -h`, `df -i`, `mount`)"
+            "check that this disk has free space and is writable (`df -h`, `df -i`, `mount`)"
         }
-        Cause::NotReady => "look at `kubectl describe node`, and at the network plugin's Pod on this node",
+        Cause::NotReady => "check `kubectl describe node` and the network plugin's Pod on this node",
         Cause::TimedOut | Cause::Interrupted | Cause::ResetFailed | Cause::Unknown => {
             "read `muster logs NODE`, and run `muster-agent preflight` on the machine"
         }

@@ -83,7 +83,7 @@ pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
 /// Returns a non-fatal preflight finding if kubeadm has dropped a CA from any kubeconfig.
 pub(super) fn finding(host: &dyn Host) -> Option<Finding> {
     let lost = lost(host);
-    let message = format!("kubeadm has dropped the second authority of {}; Muster puts it back", lost.join(", "));
+    let message = format!("kubeadm dropped the second CA from {}; Muster will restore it", lost.join(", "));
     (!lost.is_empty()).then(|| Finding { check: AUTHORITY_LOST.to_owned(), message, fatal: false })
 }
 
@@ -121,7 +121,7 @@ impl Kubeadm {
             _ => host.remove(NOTE),
         };
         if let Err(error) = written {
-            tracing::warn!(%error, "the second authority of the kubeconfigs was not noted, so an upgrade may drop it");
+            tracing::warn!(%error, "cannot record the kubeconfigs' second CA, so an upgrade may drop it");
         }
     }
 }
@@ -157,17 +157,17 @@ mod tests {
         kubeadm.note_authorities();
         write(&kubeadm, 1, "new");
         write(&kubeadm, 1, "newer");
-        assert!(lost(host).is_empty() && !host.exists(NOTE), "it was taken out by hand before the renewal");
+        assert!(lost(host).is_empty() && !host.exists(NOTE), "the CA was removed manually before the renewal");
 
         write(&kubeadm, 2, "old");
         host.lay(CA, 0o644, b"second").unwrap();
         write(&kubeadm, 1, "new");
-        assert!(lost(host).is_empty(), "the exchange of the CA is over");
+        assert!(lost(host).is_empty(), "the CA rotation has finished");
 
         write(&kubeadm, 2, "old");
         host.lay(CA, 0o644, b"third").unwrap();
         kubeadm.note_authorities();
         write(&kubeadm, 1, "new");
-        assert!(lost(host).is_empty() && !host.exists(NOTE), "also if the agent has looked in between");
+        assert!(lost(host).is_empty() && !host.exists(NOTE), "even if the agent recorded the bundles in between");
     }
 }

@@ -69,20 +69,20 @@ fn over_limit(limit: Duration, phase: Option<String>) -> Diagnosis {
     let at = phase.as_deref().unwrap_or("its start");
     Diagnosis {
         cause: Cause::TimedOut,
-        message: format!("kubeadm was ended after {} s, at {at}", limit.as_secs()),
+        message: format!("kubeadm timed out after {} s, at {at}", limit.as_secs()),
         // kubeadm may have been writing files in any phase, so the machine counts as modified.
         phase: Some(at.to_owned()),
     }
 }
 
 fn without_words(code: Option<i32>, lines: &[String], phase: Option<String>) -> Diagnosis {
-    let how = code.map_or_else(|| "was ended by a signal".to_owned(), |code| format!("ended with code {code}"));
+    let how = code.map_or_else(|| "was killed by a signal".to_owned(), |code| format!("exited with code {code}"));
     // Before 1.34, kubeadm does not prefix its error, and prints this hint after it.
     let says_something = |line: &&String| !line.trim().is_empty() && !line.starts_with("To see the stack trace");
     let last = lines.iter().rfind(says_something).map_or("", String::as_str);
     Diagnosis {
         cause: super::cause::of_words(last),
-        message: format!("kubeadm {how} and named no error; its last line: {last}"),
+        message: format!("kubeadm {how} without a recognised error; last line: {last}"),
         phase: Some(phase.unwrap_or_else(|| "unknown".to_owned())),
     }
 }

@@ -78,15 +78,15 @@ impl Kubeadm {
             Ok(Some(mended)) => {
                 tracing::warn!("the kubelet's certificate was empty or half written, as after a power cut: {mended}");
             }
-            Err(error) => tracing::error!(%error, "the kubelet's certificate is useless, and was not mended"),
+            Err(error) => tracing::error!(%error, "the kubelet's certificate is invalid and could not be repaired"),
         }
         if self.host.exists("/etc/kubernetes/kubelet.conf")
             && let Err(error) = kubelet_certificate::let_rotate(self.host.as_ref())
         {
-            tracing::error!(%error, "the kubelet's certificate is a plain file, so the kubelet can't renew it");
+            tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
         }
         if let Err(error) = super::renew::saved::put_back(self.host.as_ref()) {
-            tracing::error!(%error, "a renewal of certificates that was interrupted could not be undone");
+            tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
         }
         super::upgrade::take_over(self.host.as_ref()).await;
     }
@@ -95,7 +95,7 @@ impl Kubeadm {
     pub fn sweep(&self, paths: &[String]) {
         for path in paths {
             if let Err(error) = self.host.remove(path) {
-                tracing::error!(%path, %error, "a file with a credential could not be removed; remove it by hand");
+                tracing::error!(%path, %error, "cannot delete a credential file; delete it manually");
             }
         }
     }

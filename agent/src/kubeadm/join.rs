@@ -108,11 +108,11 @@ impl Kubeadm {
         if !traces.is_empty() {
             let is_member = kubelet_certificate::is_in_use(self.host.as_ref());
             let cause = if is_member { Cause::AlreadyJoined } else { Cause::Leftovers };
-            let message = format!("the machine has files of an earlier join: {}", traces.join(", "));
+            let message = format!("the machine has files from an earlier join: {}", traces.join(", "));
             return Err(Failure::untouched(cause, advice::added(cause, &message, 0)));
         }
         kept::before_join(self.host.as_ref()).map_err(|error| {
-            let message = format!("the files that a reset would delete could not be copied: {error}");
+            let message = format!("cannot back up the files that a reset would delete: {error}");
             Failure::untouched(Cause::FilesNotWritten, message)
         })
     }
@@ -188,7 +188,7 @@ impl Kubeadm {
 
     fn sync_written(&self) {
         if let Err(error) = self.host.synchronise(&WRITTEN) {
-            tracing::error!(%error, "what kubeadm has written may not outlive a power cut");
+            tracing::error!(%error, "cannot flush kubeadm's files; a power loss may damage them");
         }
     }
 
@@ -201,7 +201,7 @@ impl Kubeadm {
         let config = config.ok_or_else(|| refuse("the server sent no kubeadm configuration for this step"))?;
         let text = self.host.read(config).map_err(|error| refuse(&format!("cannot read {config}: {error}")))?;
         let theirs = skip_phases(&String::from_utf8_lossy(&text))
-            .map_err(|_| refuse("the kubeadm configuration from the server is no YAML"))?;
+            .map_err(|_| refuse("the kubeadm configuration from the server is not valid YAML"))?;
         Ok(match (job.mode, job.kind) {
             (Mode::Remainder, JobKind::Init) => init_remainder(config, &theirs),
             (Mode::Remainder, _) => vec![join_remainder(config, &theirs, minor(&job.kubernetes_version))],
@@ -235,7 +235,7 @@ impl Kubeadm {
             let answer = self.host.etcd_members(true).await;
             let why = match answer {
                 Ok(members) if members.self_votes() => return Ok(seen(members)),
-                Ok(_) => "the own etcd does not list this machine as a voter".to_owned(),
+                Ok(_) => "the local etcd does not list this machine as a voter".to_owned(),
                 Err(error) => error.to_string(),
             };
             if Instant::now() >= deadline {

@@ -120,7 +120,7 @@ pub(super) fn restore(host: &dyn Host) -> io::Result<()> {
 /// Deletes the backup. Call it once all files are in place and no reset will follow.
 pub(super) fn forget(host: &dyn Host) {
     if let Err(error) = [IS_WHOLE, ALL, KEPT_PODS].into_iter().try_for_each(|path| host.remove_all(path)) {
-        tracing::warn!(%error, "the copies in {ALL} could not be removed");
+        tracing::warn!(%error, "cannot delete the backup in {ALL}");
     }
 }
 

@@ -76,12 +76,12 @@ pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
         let pem = Zeroizing::new(host.read(&path)?);
         if is_whole(&pem) {
             host.lay(CURRENT, 0o600, &pem)?;
-            return Ok(Some("the one before it is in its place"));
+            return Ok(Some("restored the previous certificate"));
         }
     }
     if host.exists(BOOTSTRAP) {
         host.remove(CURRENT)?;
-        return Ok(Some("it is removed, and the kubelet asks for another one with its bootstrap token"));
+        return Ok(Some("deleted it; the kubelet will request a new one with its bootstrap token"));
     }
     Ok(None)
 }
@@ -147,7 +147,7 @@ impl Kubeadm {
             _ => Ok(()),
         };
         if let Err(error) = host.remove(&path).and(laid) {
-            tracing::warn!(%error, "the kubelet was given no certificate");
+            tracing::warn!(%error, "cannot install the kubelet's certificate");
         }
     }
 }

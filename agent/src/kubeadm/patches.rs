@@ -163,8 +163,11 @@ mod tests {
         assert!(is_lost(&before, &without, &mk_pod("2", "0.5", &["a"])));
         assert!(is_lost(&before, &without, &mk_pod("2", "250m", &["a", "--own"])));
         let with = mk_pod("2", "500m", &["a", "--own"]);
-        assert!(!is_lost(&before, &with, &mk_pod("2", "0.5", &["a", "--own", "--own"])), "it had --patches");
-        assert!(!is_lost(&before, &without, &mk_pod("2", "250m", &["a", "--new"])), "that was never in effect");
+        assert!(
+            !is_lost(&before, &with, &mk_pod("2", "0.5", &["a", "--own", "--own"])),
+            "the upgrade was run with --patches"
+        );
+        assert!(!is_lost(&before, &without, &mk_pod("2", "250m", &["a", "--new"])), "this patch was never applied");
     }
 
     #[tokio::test]

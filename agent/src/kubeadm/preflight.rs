@@ -108,7 +108,7 @@ impl Kubeadm {
 /// Adds the findings of the checks that apply only before a join has begun.
 async fn add_those_of_a_stranger(host: &dyn Host, told: Option<&Requirements>, report: &mut Preflight) {
     let Some(needs) = told else {
-        let message = "most checks wait for the settings of its cluster".to_owned();
+        let message = "most checks are skipped until the cluster's settings are known".to_owned();
         report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false });
         return;
     };
@@ -133,7 +133,9 @@ async fn add_details(host: &dyn Host, finding: &mut Finding, needs: &Requirement
             let arguments = if program == "kubeadm" { KUBEADM_VERSION } else { &["--version"] };
             let said = match host.run(mk_call(program, arguments), &mut |_| {}).await {
                 Ok(output) => output.lines.last().cloned(),
-                Err(error) => Some(format!("{error}. It may be for another processor, or on a disk with noexec")),
+                Err(error) => {
+                    Some(format!("{error}. It may be built for another architecture, or be on a noexec mount"))
+                }
             };
             message.extend(said.map(|said| format!(": {}", Scrubber::default().foreign_line(&said))));
         }
@@ -160,8 +162,8 @@ fn misplaced(host: &dyn Host, program: &str) -> Option<String> {
     let find = |dirs: &[&str]| dirs.iter().map(|dir| format!("{dir}/{program}")).find(|path| host.exists(path));
     if let Some(path) = find(&["/snap/bin", "/var/lib/snapd/snap/bin"]) {
         return Some(format!(
-            "{path} is a snap, and kubeadm can't start the kubelet of a snap: `snap remove {program}`, and install the packages of \
-             pkgs.k8s.io"
+            "{path} is a snap, and kubeadm cannot start a snap's kubelet: run `snap remove {program}`, and install \
+             the packages from pkgs.k8s.io"
         ));
     }
     if let Some(path) = find(&["/usr/local/bin", "/usr/bin", "/opt/bin"]) {
@@ -188,7 +190,7 @@ fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, 
         let (check, problem) = if has(program) {
             (
                 "VersionUnknown",
-                "is on this machine, but failed or took too long to print its version; it is asked again",
+                "is on this machine, but failed or took too long to print its version; the check will be retried",
             )
         } else {
             (missing, "is not on this machine: install it")
@@ -208,18 +210,19 @@ fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, 
         "swap is on: turn it off, or set failSwapOn and memorySwap in the kubelet's configuration",
     );
     let advice = if holds_etcd {
-        "among it is etcd's data, which may be the only copy that a cluster has: read docs/machines.md before you clean this machine"
+        "these include etcd data, which may be a cluster's only copy: read docs/machines.md before you clean this \
+         machine"
     } else {
-        "`kubeadm reset -f` removes it"
+        "`kubeadm reset -f` removes them"
     };
-    let leftovers = format!("left from an earlier life: {}; {advice}", report.leftovers.join(", "));
+    let leftovers = format!("files left from an earlier installation: {}; {advice}", report.leftovers.join(", "));
     find(!report.leftovers.is_empty() && stranger, "Leftovers", true, &leftovers);
     find(
         standing.joined && !report.joined,
         "WasReset",
         true,
-        "this machine had joined, and was reset since: remove its node with `muster node remove`, then approve the machine, and it joins \
-         again",
+        "this machine was reset after it joined: remove its node with `muster node remove`, then approve the \
+         machine to rejoin it",
     );
     findings
 }
@@ -234,9 +237,10 @@ fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
         let advice = if holds_etcd(host) {
-            "it is a control plane: give it a new kubelet.conf, as docs/machines.md says"
+            "it is a control plane: give it a new kubelet.conf, as described in docs/machines.md"
         } else {
-            "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve the machine, and it joins again"
+            "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve the \
+             machine to rejoin it"
         };
         let message = format!(
             "its kubelet's certificate is empty or half written, as after a power cut, and the kubelet can't start: {advice}"
@@ -244,23 +248,23 @@ fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
         findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
     }
     if report.joined && kubelet_certificate::run_out(host).is_some() {
-        let advice = match (
-            report.certificates.is_empty(),
-            super::certificates::can_sign(host, super::certificates::CA),
-        ) {
-            (false, true) => "Muster renews it with the other certificates of this control plane",
-            (false, false) => "give it a new kubelet.conf, as docs/certificates.md says",
-            (true, _) => {
-                "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve the machine, and it joins again"
-            }
-        };
-        let message = format!("its kubelet's certificate has run out, as after a long time off: {advice}");
+        let advice =
+            match (report.certificates.is_empty(), super::certificates::can_sign(host, super::certificates::CA)) {
+                (false, true) => "Muster renews it with the other certificates of this control plane",
+                (false, false) => "give it a new kubelet.conf, as described in docs/certificates.md",
+                (true, _) => {
+                    "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve \
+                 the machine to rejoin it"
+                }
+            };
+        let message = format!("its kubelet's certificate has expired, for example after a long shutdown: {advice}");
         findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
     }
     let copies = manifests::copies(&report.leftovers);
     if report.joined && !copies.is_empty() {
         let message = format!(
-            "{} has a Pod of kubeadm's, and the kubelet may run it in place of kubeadm's own file: move it to another folder",
+            "{} duplicates a kubeadm static Pod, and the kubelet may run it instead of kubeadm's manifest: move it \
+             to another directory",
             copies.join(", ")
         );
         findings.push(Finding { check: "ManifestCopy".to_owned(), message, fatal: false });

@@ -54,7 +54,7 @@ fn failed(cause: Cause, message: String) -> Ended {
 pub(super) async fn reboot(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed) -> Ended {
     let boot_id = boot_id(host);
     if boot_id.is_empty() || job.argument.is_empty() {
-        return failed(Cause::PayloadUnreadable, format!("without {BOOT_ID} a reboot can't be told from none"));
+        return failed(Cause::PayloadUnreadable, format!("cannot detect a reboot without {BOOT_ID}"));
     }
     let work = async {
         if boot_id == job.argument {
@@ -72,7 +72,7 @@ async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_
     let (began, since_ms) = (Instant::now(), host.unix_ms());
     while !api::is_ready_in(host, &job.node_name, boot_id).await {
         if began.elapsed() >= WAIT_LIMIT {
-            let problem = format!("it has rebooted, and its Node is not Ready after {} s", WAIT_LIMIT.as_secs());
+            let problem = format!("the machine rebooted, but its Node is not Ready after {} s", WAIT_LIMIT.as_secs());
             return failed(
                 Cause::NotReady,
                 logs::explain(host, (&problem, 0), since_ms, &Scrubber::default(), feed).await,
@@ -83,7 +83,7 @@ async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_
     if let Some(why) = reason(host, asked).await
         && let Err(error) = host.lay(IN_VAIN, 0o600, why.as_bytes())
     {
-        tracing::warn!(%error, "the machine wants another reboot at once, and may be given one");
+        tracing::warn!(%error, "cannot record that a reboot is still required; the machine may be rebooted again");
     }
     Ended::Succeeded(Seen { summary: format!("its Node is Ready with the boot id {boot_id}"), ..Seen::default() })
 }
@@ -107,7 +107,7 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
     let arguments = vec!["is-enabled".to_owned(), "kubelet".to_owned()];
     let call = Call { program: "systemctl", arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
     if host.run(call, &mut |_| {}).await.is_ok_and(|output| output.stdout == ["disabled"]) {
-        let message = "its kubelet would not start after a reboot: `systemctl enable kubelet`";
+        let message = "its kubelet would not start after a reboot: run `systemctl enable kubelet`";
         return failed(Cause::PreflightFailed, message.to_owned());
     }
     let (began, mut told) = (Instant::now(), String::new());
@@ -116,7 +116,7 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
             return failed(cause, format!("it was not rebooted: after {} s {why}", WAIT_LIMIT.as_secs()));
         }
         if why != told {
-            feed.line(format!("the reboot waits: {why}"));
+            feed.line(format!("waiting to reboot: {why}"));
             told = why;
         }
         sleep(LOOK_AGAIN).await;
@@ -131,13 +131,13 @@ async fn go_down(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
     };
     // The shutdown itself may kill the command with a signal.
     if matches!(said.0, Exit::Code(Some(code)) if code != 0) {
-        return failed(Cause::Unknown, format!("{program} does not reboot the machine: {}", said.1));
+        return failed(Cause::Unknown, format!("{program} failed to reboot the machine: {}", said.1));
     }
     sleep(SHUTDOWN_LIMIT).await;
-    let (seconds, advice) = (SHUTDOWN_LIMIT.as_secs(), "`systemd-inhibit --list` says who holds it up");
+    let (seconds, advice) = (SHUTDOWN_LIMIT.as_secs(), "`systemd-inhibit --list` shows what is blocking it");
     failed(
         Cause::TimedOut,
-        format!("the machine still runs {seconds} s after it was told to reboot: {advice}. {}", said.1),
+        format!("the machine is still running {seconds} s after the reboot command: {advice}. {}", said.1),
     )
 }
 
@@ -152,13 +152,13 @@ pub(super) fn stamp(host: &dyn Host) -> u64 {
 pub(super) async fn finding(host: &dyn Host, asked: &Asked) -> Option<Finding> {
     let why = reason(host, asked).await?;
     let (check, advice) = if host.read(IN_VAIN).is_ok_and(|noted| noted == why.as_bytes()) {
-        ("RebootDidNotHelp", "they did right after the last one too, so look at the machine")
+        ("RebootDidNotHelp", "the last reboot did not clear this, so inspect the machine")
     } else {
         (REBOOT_REQUIRED, "`muster node reboot` drains it first")
     };
     Some(Finding {
         check: check.to_owned(),
-        message: format!("its packages want a reboot ({why}): {advice}"),
+        message: format!("installed packages require a reboot ({why}): {advice}"),
         fatal: false,
     })
 }

@@ -30,7 +30,7 @@ fn failed(cause: Cause, message: impl Into<String>) -> Ended {
 }
 
 fn not_written(error: &std::io::Error) -> Ended {
-    failed(Cause::FilesNotWritten, format!("cannot write below /etc/kubernetes or /run/muster: {error}"))
+    failed(Cause::FilesNotWritten, format!("cannot write to /etc/kubernetes or /run/muster: {error}"))
 }
 
 impl Kubeadm {
@@ -98,7 +98,7 @@ impl Kubeadm {
             let path = leaf.path();
             let (old, new) = (before.get(&path), zeroize::Zeroizing::new(host.read(&path).unwrap_or_default()));
             if old == new.as_slice() || leaf.read(host).is_none() {
-                return Err(failed(Cause::Unknown, format!("kubeadm named no error, but has not renewed {path}")));
+                return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
             }
             if let Some(whole) =
                 leaf.key_path().is_none().then(|| certificates::with_authorities_of(old, &new)).flatten()
@@ -118,7 +118,7 @@ impl Kubeadm {
             return Err(Ended::Stopped);
         }
         if kubelet_certificate::run_out(host).is_some() {
-            return Err(failed(Cause::KubeletUnhealthy, "kubeadm has made no new certificate for the kubelet"));
+            return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
         }
         // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
         feed.line("$ systemctl restart kubelet".to_owned());

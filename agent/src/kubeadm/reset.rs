@@ -40,7 +40,7 @@ pub(super) enum ResetError {
     Files(#[from] io::Error),
     #[error("`kubeadm reset` failed: see `muster logs`, or run `muster-agent reset` on the machine")]
     Kubeadm,
-    #[error("after `kubeadm reset` these are still there: {0}")]
+    #[error("files remain after `kubeadm reset`: {0}")]
     Leftovers(String),
 }
 
@@ -126,7 +126,7 @@ impl Kubeadm {
 
     pub(super) async fn reset_on_demand(&self, job: &Job, feed: &Feed) -> Ended {
         if !self.host.has_program("kubeadm") {
-            let message = "there is no kubeadm on this machine to reset it with";
+            let message = "cannot reset this machine: kubeadm is not installed";
             return Ended::Failed(Failure {
                 clean: self.traces().is_empty(),
                 ..Failure::untouched(Cause::KubeadmMissing, message)

@@ -96,7 +96,7 @@ fn parse(argument: &str) -> Result<Target, String> {
     let target: Target = serde_json::from_str(argument).map_err(|error| error.to_string())?;
     let is_version = |text: &str| is_plain(text) && Numbers::of(text).is_some();
     if !is_version(&target.version) || !(target.etcd_tag.is_empty() || is_version(&target.etcd_tag)) {
-        return Err("it has no version such as v1.34.3".to_owned());
+        return Err("expected a version such as v1.34.3".to_owned());
     }
     let unfit = target.files.iter().find(|file| {
         let is_place = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
@@ -112,7 +112,7 @@ fn parse(argument: &str) -> Result<Target, String> {
 /// starts a stopped kubelet. Needs no server connection.
 pub(super) async fn take_over(host: &dyn Host) {
     if let Err(error) = notes::put_back_kubelet_files(host) {
-        tracing::error!(%error, "the files that an interrupted upgrade was writing could not be put back");
+        tracing::error!(%error, "cannot restore files after an interrupted upgrade");
     }
     if host.exists(programs::PARTIAL)
         && let Err(error) = host.remove(programs::PARTIAL)
@@ -120,7 +120,7 @@ pub(super) async fn take_over(host: &dyn Host) {
         tracing::error!(%error, "an interrupted download could not be removed");
     }
     if let Err(error) = restart::take_over(host).await {
-        tracing::error!(%error, "an upgrade had stopped the kubelet, and it could not be started");
+        tracing::error!(%error, "cannot start the kubelet that an interrupted upgrade stopped");
     }
 }
 
@@ -129,7 +129,7 @@ impl Kubeadm {
     pub(super) async fn upgrade(&self, job: &Job, feed: &Feed) -> Ended {
         let target = match parse(&job.argument) {
             Ok(target) => target,
-            Err(why) => return failed(Cause::PayloadUnreadable, format!("the order of the upgrade is unfit: {why}")),
+            Err(why) => return failed(Cause::PayloadUnreadable, format!("invalid upgrade request: {why}")),
         };
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         let upgrade = Upgrade { kubeadm: self, host, job, feed, scrubber, target, began_ms: host.unix_ms() };
@@ -147,7 +147,8 @@ impl Upgrade<'_> {
         // The agent's own preflight checks also run kubeadm briefly.
         let began = Instant::now();
         while self.kubeadm.is_at_work() {
-            self.pause(began, AWAY_LIMIT, Cause::Interrupted, "another kubeadm runs on this machine").await?;
+            self.pause(began, AWAY_LIMIT, Cause::Interrupted, "another kubeadm process is running on this machine")
+                .await?;
         }
         take_over(self.host).await;
         self.open_stage()?;
@@ -180,18 +181,18 @@ impl Upgrade<'_> {
         let mut images = self.images_of_target(&cluster, &self.left_out().await?).await?;
         images.extend(self.image_of_etcd_step());
         self.get_images(&images).await?;
-        Ok(done(format!("has the programs and {} images of {}", images.len(), self.target.version)))
+        Ok(done(format!("fetched the binaries and {} images for {}", images.len(), self.target.version)))
     }
 
     /// Checks the prerequisites of the later upgrade jobs on this machine.
     fn check_machine(&self) -> Result<(), Ended> {
         let patches = &self.target.patches;
         if !patches.is_empty() && !self.host.exists(patches) {
-            let message = format!("{patches}, the folder of kubeadm's patches, is not on this machine: put it back");
+            let message = format!("the kubeadm patches directory {patches} is missing: restore it");
             return Err(failed(Cause::InvalidConfiguration, message));
         }
         if !self.host.has_program("systemctl") {
-            let message = "this machine has no systemctl, by which the agent restarts the kubelet: upgrade it by hand";
+            let message = "the agent needs systemctl to restart the kubelet: upgrade this machine manually";
             return Err(failed(Cause::PreflightFailed, message));
         }
         self.check_processes_are_seen()
@@ -228,7 +229,7 @@ impl Upgrade<'_> {
         match output.exit {
             Exit::Code(Some(0)) => Ok(output.stdout),
             Exit::Stopped => Err(Ended::Stopped),
-            Exit::TimedOut => Err(failed(Cause::TimedOut, format!("{program} took too long, and was ended"))),
+            Exit::TimedOut => Err(failed(Cause::TimedOut, format!("{program} timed out and was killed"))),
             Exit::Code(_) => {
                 let mut lines: Vec<_> = output.lines.iter().map(|it| self.scrubber.foreign_line(it)).collect();
                 lines.retain(|line| !line.trim().is_empty() && !line.starts_with("To see the stack trace"));

@@ -61,7 +61,7 @@ impl Kubeadm {
         match ended {
             Ok(()) => Ended::Succeeded(Seen { summary, ..Seen::default() }),
             Err(Ended::Failed(failure)) if !done.is_empty() => {
-                failed(failure.cause, format!("after it had set again {summary}: {}", failure.message))
+                failed(failure.cause, format!("failed after restoring {summary}: {}", failure.message))
             }
             Err(ended) => ended,
         }
@@ -79,7 +79,7 @@ impl Kubeadm {
             without.push((name, lost_ms.saturating_sub(START_SLACK_MS)..host.unix_ms()));
             authorities::put_back(host, name)
                 .map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {name}: {error}")))?;
-            done.push(format!("the second authority of {name} {since}"));
+            done.push(format!("the second CA of {name} {since}"));
         }
         let patched = self.keep_patches(&settings, job, done).await;
         if patched == Err(Ended::Stopped) {
@@ -117,14 +117,14 @@ impl Kubeadm {
         let have_come_back = pods.is_empty() || self.patch_pods(&pods, job, done).await?;
         // Mark the upgrades as checked even on failure: each retry would disrupt the Pods again.
         backups.iter().try_for_each(|dir| self.write(&format!("{dir}/{CHECKED}"), ""))?;
-        let advice = "static Pods did not become Ready with their patches, so these were taken off again. Correct them, \
-                      then run `kubeadm upgrade node --patches FOLDER` on the machine";
+        let advice = "static Pods did not become Ready with their patches, so the patches were reverted. Correct them, then \
+             run `kubeadm upgrade node --patches DIR` on the machine";
         if have_come_back { Ok(()) } else { Err(failed(Cause::ControlPlaneUnhealthy, advice)) }
     }
 
     /// Fails if another kubeadm process is running, because it may be writing the same files.
     pub(super) fn check_no_kubeadm(&self) -> Result<(), Ended> {
-        let message = "kubeadm runs on this machine; nothing is changed beside it";
+        let message = "kubeadm is running on this machine, so no changes are made until it exits";
         if self.is_at_work() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
     }
 

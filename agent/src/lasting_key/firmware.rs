@@ -40,7 +40,8 @@ pub(super) fn sign(variables: &Path, message: &[u8], may_make: bool) -> io::Resu
         // Read the key back, so that only a key that the firmware has stored is bound to the node.
         stored = Zeroizing::new(fs::read(&path)?);
     }
-    let damaged = || io::Error::other(format!("it is damaged; `chattr -i {0}; rm {0}`", path.display()));
+    let damaged =
+        || io::Error::other(format!("the key is damaged; delete it with `chattr -i {0}; rm {0}`", path.display()));
     let pkcs8 = stored.get(ATTRIBUTES.len()..).ok_or_else(damaged)?;
     let key = EcdsaKeyPair::from_pkcs8(&P256, pkcs8).map_err(|_| damaged())?;
     let signature = key.sign(&SystemRandom::new(), message).map_err(|_| damaged())?.as_ref().to_vec();
@@ -48,12 +49,12 @@ pub(super) fn sign(variables: &Path, message: &[u8], may_make: bool) -> io::Resu
 }
 
 fn make(path: &Path) -> io::Result<()> {
-    let key =
-        EcdsaKeyPair::generate_pkcs8(&P256, &SystemRandom::new()).map_err(|_| io::Error::other("no randomness"))?;
+    let key = EcdsaKeyPair::generate_pkcs8(&P256, &SystemRandom::new())
+        .map_err(|_| io::Error::other("key generation failed"))?;
     let mut file = File::options().write(true).create(true).truncate(false).mode(0o600).open(path)?;
     // efivarfs requires the attributes and the value in a single write.
     file.write_all(&Zeroizing::new([&ATTRIBUTES, key.as_ref()].concat()))?;
-    tracing::info!(path = %path.display(), "a lasting key was written to the firmware, as this node's pool allows");
+    tracing::info!(path = %path.display(), "wrote a device key to the firmware, as allowed by this node's pool");
     Ok(())
 }
 
@@ -65,7 +66,7 @@ pub(super) fn hide(variables: &Path) {
     // An error here also makes `set_permissions` fail, which is logged.
     let _unlocked = flags.map(|flags| ioctl_setflags(&file, flags - IFlags::IMMUTABLE));
     if let Err(error) = file.set_permissions(Permissions::from_mode(0o600)) {
-        tracing::warn!(%error, "every account of this machine can read the lasting key in its firmware");
+        tracing::warn!(%error, "cannot restrict permissions: every local user can read the device key in the firmware");
     }
     let _locked = flags.map(|flags| ioctl_setflags(&file, flags));
 }

@@ -35,11 +35,11 @@ const SOCKET_LIMIT: Duration = Duration::from_secs(120);
 pub(super) enum TpmError {
     #[error("{0}")]
     Io(#[from] io::Error),
-    #[error("that is no device and no socket; name one with --tpm, or write --tpm none")]
+    #[error("not a device or socket; set --tpm to a TPM's path, or to none")]
     NoTpm,
-    #[error("its answer is not that of a TPM 2.0 ({0})")]
+    #[error("invalid TPM 2.0 response ({0})")]
     Malformed(#[from] tpm2_protocol::TpmError),
-    #[error("its key is not one of P-256")]
+    #[error("the TPM returned a key that is not P-256")]
     OtherKey,
     #[error("{} ({})", advice(*.0), .0)]
     Refused(TpmRc),
@@ -48,16 +48,16 @@ pub(super) enum TpmError {
 fn advice(code: TpmRc) -> &'static str {
     match code.base() {
         TpmRcBase::BadAuth | TpmRcBase::AuthFail => {
-            "it has an owner's password; take that away with `tpm2_changeauth -c owner -p PASSWORD`"
+            "the TPM has an owner password; remove it with `tpm2_changeauth -c owner -p PASSWORD`"
         }
         TpmRcBase::Hierarchy | TpmRcBase::Disabled => {
-            "its storage hierarchy is off; switch it on in the firmware's setup"
+            "the TPM's storage hierarchy is disabled; enable it in the firmware setup"
         }
         TpmRcBase::Initialize => {
-            "nobody has started it; switch it on in the firmware's setup, or run `tpm2_startup -c`"
+            "the TPM is not initialised; enable it in the firmware setup, or run `tpm2_startup -c`"
         }
-        TpmRcBase::ObjectMemory => "it is full; use /dev/tpmrm0, or run `tpm2_flushcontext -t`",
-        _ => "it refuses; `tpm2_gettestresult` says whether it is broken",
+        TpmRcBase::ObjectMemory => "the TPM is out of object memory; use /dev/tpmrm0, or run `tpm2_flushcontext -t`",
+        _ => "the TPM rejected the command; run `tpm2_gettestresult` to check for a fault",
     }
 }
 

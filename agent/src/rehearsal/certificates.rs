@@ -32,7 +32,7 @@ impl Rehearsal {
         let is_join = job.kind.ends_join() && job.kind != JobKind::JoinWorker;
         let Some(file) = self.options.certificates.as_ref().filter(|_| is_renewal || is_join) else { return Ok(()) };
         if is_renewal && self.has_fault("RenewalFails") {
-            return Err(Failure::untouched(Cause::DiskFull, "rehearsed failure: no space left on device"));
+            return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
         let settings: RenewalSettings = serde_json::from_str(&job.argument).unwrap_or_default();
         let life_ms = settings.life_ms.unwrap_or(DEFAULT_LIFE_MS);
@@ -49,7 +49,7 @@ impl Rehearsal {
 
     pub(super) fn forget_certificates(&self) {
         if let Some(Err(error)) = self.options.certificates.as_deref().map(files::remove) {
-            tracing::warn!(%error, "the rehearsed certificates could not be removed");
+            tracing::warn!(%error, "cannot delete the simulated certificates");
         }
     }
 }

@@ -40,7 +40,7 @@ impl Rehearsal {
 
     pub(super) fn forget_versions(&self) {
         if let Some(Err(error)) = self.options.versions.as_deref().map(files::remove) {
-            tracing::warn!(%error, "the rehearsed versions could not be removed");
+            tracing::warn!(%error, "cannot delete the simulated versions");
         }
     }
 
@@ -51,7 +51,7 @@ impl Rehearsal {
             (report.kubelet_version, report.api_server_version) = (kubelet, api_server);
         }
         if self.has_fault(REBOOT_REQUIRED) {
-            let (check, message) = (REBOOT_REQUIRED.to_owned(), "a rehearsed update needs a reboot".to_owned());
+            let (check, message) = (REBOOT_REQUIRED.to_owned(), "a simulated update needs a reboot".to_owned());
             report.findings.push(Finding { check, message, fatal: false });
         }
     }
@@ -59,7 +59,7 @@ impl Rehearsal {
     /// Simulates the job if it is an upgrade or a reboot.
     pub(super) async fn maintain(&self, job: &Job, feed: &Feed) -> Result<(), Failure> {
         if self.value_of("Fails=").is_some_and(|kind| kind == job.kind.to_string()) {
-            return Err(Failure::untouched(Cause::DiskFull, "rehearsed failure: no space left on device"));
+            return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
         let target = || serde_json::from_str::<Target>(&job.argument).unwrap_or_default();
         let mut versions = self.versions();

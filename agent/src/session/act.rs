@@ -51,7 +51,7 @@ impl Session {
     fn tell(&mut self, report: Report) {
         if self.link.as_ref().is_some_and(|link| !link.tell(report)) {
             // The send queue is full. Unacknowledged reports are resent on the next stream.
-            tracing::warn!("the server does not read; trying the next");
+            tracing::warn!("the server is not reading reports; trying the next server");
             self.link.as_mut().into_iter().for_each(Link::give_up);
         }
     }
@@ -61,7 +61,7 @@ impl Session {
     }
 
     fn probe(&self, key: Key, kind: JobKind, again: bool) {
-        tracing::info!(step = %key, "finding out what became of a call that was interrupted");
+        tracing::info!(step = %key, "checking the state of an interrupted job");
         let (executor, news, node_name) = (self.agent.executor.clone(), self.news.0.clone(), self.node_name());
         let state_dir = self.agent.settings.state_dir.clone();
         let look = async move {

@@ -156,7 +156,7 @@ impl<'a> Applicant<'a> {
                 }
                 Ok(EnrolmentOutcome::Refused(refused)) => {
                     unreachable_since = Instant::now();
-                    tracing::warn!(reason = %refused.reason().as_str_name(), "not now: {}", refused.message);
+                    tracing::warn!(reason = %refused.reason().as_str_name(), "enrolment refused, retrying: {}", refused.message);
                     agent.status.tell(|now| now.message.clone_from(&refused.message));
                     self.after_refusal(&refused, at).await;
                 }
@@ -185,13 +185,14 @@ impl<'a> Applicant<'a> {
             let _seen = Box::pin(self.ask(at, Patience::None)).await;
             self.token = Some(token);
         } else {
-            tracing::warn!("going on without the token: an operator can approve this machine");
+            tracing::warn!("continuing without the token; this machine now needs manual approval");
         }
     }
 
     /// Sends an enrolment request to the server at index `at`, modulo the number of servers.
     pub(super) async fn ask(&self, at: usize, patience: Patience) -> Result<EnrolmentOutcome, LinkError> {
-        let server = self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol("no server was given"))?;
+        let server =
+            self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol("no server is configured"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
             Ok(channel) => {
                 let outcome = self.converse(channel, patience, None).await;
@@ -202,7 +203,7 @@ impl<'a> Applicant<'a> {
             }
             Err(error) => match error.day_of_clock() {
                 Some(day) => {
-                    tracing::error!(%error, "this machine can't go on before its clock is set");
+                    tracing::error!(%error, "cannot enrol until this machine's clock is corrected");
                     // Servers receive only the date. The local console also shows the time.
                     self.agent.status.tell(|now| now.message = error.to_string());
                     self.be_seen(server, day).await
@@ -251,10 +252,10 @@ impl<'a> Applicant<'a> {
                 Some(Heard::Refused(refused)) => return Ok(EnrolmentOutcome::Refused(refused)),
                 Some(Heard::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
                 Some(Heard::Issued(issued)) => {
-                    let asked = fleet.ok_or_else(|| protocol("a certificate came without a challenge"))?;
+                    let asked = fleet.ok_or_else(|| protocol("received a certificate before a challenge"))?;
                     return self.accept(issued, &asked).map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
                 }
-                Some(Heard::Challenge(_)) => return Err(protocol("a second challenge came")),
+                Some(Heard::Challenge(_)) => return Err(protocol("received a second challenge")),
                 // An unknown message from a newer server is ignored.
                 None => {}
             }
@@ -303,7 +304,7 @@ impl<'a> Applicant<'a> {
             now.message.clone_from(&pending.message);
         });
         if pending.key_fingerprint != own {
-            tracing::error!(seen = %pending.key_fingerprint, "the server saw another key than this machine's; do not approve it");
+            tracing::error!(seen = %pending.key_fingerprint, "the server reports a different key fingerprint for this machine; do not approve it");
         }
     }
 
@@ -311,13 +312,14 @@ impl<'a> Applicant<'a> {
     /// that sent the challenge, and under the pinned root.
     fn accept(&self, issued: proto::Issued, asked: &str) -> Result<Identity, LinkError> {
         if issued.fleet != asked {
-            return Err(protocol("the certificate is of another fleet than the challenge"));
+            return Err(protocol("the certificate and the challenge are from different fleets"));
         }
         let is_pinned = |root: &&Vec<u8>| {
             Pin::of_certificate(&CertificateDer::from(root.as_slice())).is_ok_and(|pin| pin == self.pin)
         };
         let roots = [&issued.fleet_root, &issued.former_root];
-        let root = roots.into_iter().find(is_pinned).ok_or_else(|| protocol("the fleet root is not the pinned one"))?;
+        let root =
+            roots.into_iter().find(is_pinned).ok_or_else(|| protocol("the fleet's root CA does not match the pin"))?;
         let mut identity = Identity::new(
             &issued.node_id,
             &issued.fleet,

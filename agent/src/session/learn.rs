@@ -61,7 +61,7 @@ impl Session {
         self.agent.keyring.keep(&self.identity)?;
         let is_removed = |link: &&mut Link| removed.iter().any(|id| id.to_string() == link.number);
         if let Some(link) = self.link.as_mut().filter(is_removed) {
-            tracing::warn!(server = %link.server, "this server was removed from the fleet; going to another one");
+            tracing::warn!(server = %link.server, "this server was removed from the fleet; switching to another server");
             link.give_up();
         }
         Ok(())

@@ -114,7 +114,7 @@ impl Agent {
         self.status.tell(|now| {
             now.key = key.to_string();
             now.servers = self.settings.servers.iter().map(ToString::to_string).collect();
-            (now.phase, now.message) = (phase.to_owned(), "looking for a server of its fleet".to_owned());
+            (now.phase, now.message) = (phase.to_owned(), "connecting to a server".to_owned());
         });
     }
 
@@ -129,7 +129,7 @@ impl Agent {
         let stored = file.load()?;
         let was_another = !stored.node.is_empty() && stored.node != identity.node_id;
         if was_another {
-            tracing::warn!(before = %stored.node, now = %identity.node_id, "this machine is another node from now on and joins as that");
+            tracing::warn!(before = %stored.node, now = %identity.node_id, "this machine has a new node ID and will join as a new node");
             self.executor.be_another_node(&self.settings.state_dir);
         }
         let journal = stored.of_node(&identity.node_id);

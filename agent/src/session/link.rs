@@ -214,7 +214,7 @@ impl Dialler {
         self.offset = self.offset.wrapping_add(1);
         self.rejections = self.rejections.saturating_add(u32::from(error.is_rejection()));
         self.yields = error.is_for("TakenOver");
-        tracing::debug!(%error, tries = self.tries, "no stream");
+        tracing::debug!(%error, tries = self.tries, "connection attempt failed");
     }
 
     /// Starts a connection attempt to the next server, after the current backoff.
@@ -273,7 +273,7 @@ impl Dial {
         self.identity = identity.as_ref().unwrap_or(&self.identity).clone();
         let urls = node_urls(&self.identity, &self.agent.settings);
         let Some(server) = urls.get(self.server % urls.len().max(1)) else {
-            let link = Err(LinkError::Protocol("the fleet named no node listener".to_owned()));
+            let link = Err(LinkError::Protocol("the fleet provided no node listener address".to_owned()));
             return Ok(Dialled { link, identity });
         };
         let preflight = self.agent.executor.preflight(self.standing, self.kubernetes_version.as_deref()).await;
@@ -289,7 +289,7 @@ impl Dial {
     /// Proves the machine's key at an enrolment listener. If it is still the same node, it gets a
     /// valid certificate and the addresses of the node listeners.
     async fn ask(&self) -> Result<Result<Identity, LinkError>, Error> {
-        tracing::info!("asking an enrolment listener who this machine is and where to go");
+        tracing::info!("asking an enrolment listener for a certificate and the current server addresses");
         let applicant = Applicant::new(&self.agent, Some(&self.identity), None)?;
         Ok(match applicant.ask(self.offset, Patience::None).await {
             Ok(EnrolmentOutcome::Issued(identity)) if identity.node_id == self.identity.node_id => Ok(*identity),
@@ -359,7 +359,7 @@ pub(crate) async fn first_instruction(
     // the server does not report a cloned identity.
     let instance = StateLock::instance(&settings.state_dir).unwrap_or_default();
     let hello = hello(&settings.facts(), preflight, identity.generation, false, instance);
-    let mut last = "no server was given".to_owned();
+    let mut last = "no server is configured".to_owned();
     for server in node_urls(identity, settings) {
         let read = async {
             let mut link = attach(&server, Arc::clone(&config), hello.clone(), identity).await?;

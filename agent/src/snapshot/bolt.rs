@@ -30,7 +30,7 @@ const DEPTH_MAX: u32 = 32;
 /// # Errors
 /// Returns `InvalidData` with a description of the corruption, or any I/O error.
 pub(super) fn check(file: &File) -> io::Result<u64> {
-    let bytes = file.metadata()?.len().checked_sub(32).ok_or_else(|| damaged("it is too short"))?;
+    let bytes = file.metadata()?.len().checked_sub(32).ok_or_else(|| damaged("the file is too short"))?;
     let (mut hash, mut buffer, mut at) = (Sha256::new(), vec![0; 64 * 1024], 0);
     while at < bytes {
         let length = usize::try_from(bytes - at).map_or(buffer.len(), |left| left.min(buffer.len()));
@@ -39,17 +39,17 @@ pub(super) fn check(file: &File) -> io::Result<u64> {
         at += length as u64;
     }
     if read(file, bytes, 32)? != hash.finalize().as_slice() {
-        return Err(damaged("the SHA-256 at its end is not that of its content"));
+        return Err(damaged("the trailing SHA-256 does not match the content"));
     }
     let first = Meta::read(file, 0)?;
     let second = Meta::read(file, first.page_bytes)?;
     let meta = if second.transaction > first.transaction { second } else { first };
     if meta.pages.checked_mul(meta.page_bytes).is_none_or(|needed| needed > bytes) {
-        return Err(damaged("it has fewer pages than it says"));
+        return Err(damaged("the file has fewer pages than its meta page declares"));
     }
     let mut walk = Walk { file, meta, pages_left: meta.pages, revision: None };
     walk.page(meta.root, Bucket::Root, 0, &mut Vec::new())?;
-    walk.revision.ok_or_else(|| damaged("it has no keys of etcd"))
+    walk.revision.ok_or_else(|| damaged("the database contains no etcd keys"))
 }
 
 fn damaged(what: &str) -> io::Error {

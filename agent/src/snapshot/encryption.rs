@@ -68,7 +68,8 @@ fn path_on_machine(manifest: &str) -> Result<Option<String>, String> {
     if !manifest.contains(FLAG) {
         return Ok(None);
     }
-    let Pod { spec } = serde_saphyr::from_str(manifest).map_err(|_| format!("{MANIFEST} is no Pod"))?;
+    let Pod { spec } =
+        serde_saphyr::from_str(manifest).map_err(|_| format!("{MANIFEST} is not a valid Pod manifest"))?;
     let found = spec.containers.iter().find_map(|container| Some((container, flag(container)?)));
     let Some((container, inside)) = found else { return Ok(None) };
     let mounts = container.volume_mounts.iter();
@@ -78,7 +79,8 @@ fn path_on_machine(manifest: &str) -> Result<Option<String>, String> {
         let path: std::path::PathBuf = Path::new(&volume.path).join(&mount.sub_path).join(rest).components().collect();
         Some(path.to_string_lossy().into_owned())
     });
-    path.map(Some).ok_or_else(|| format!("the API server's {FLAG} names {inside}, which is on no hostPath volume"))
+    path.map(Some)
+        .ok_or_else(|| format!("the API server's {FLAG} is {inside}, but no hostPath volume contains that path"))
 }
 
 /// Returns the value of `--encryption-provider-config`. As in the API server, the last occurrence

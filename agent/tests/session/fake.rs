@@ -215,7 +215,7 @@ impl Fleet {
         if timeout(PATIENCE, wait).await.is_err() {
             let world = self.world();
             let last: Vec<_> = world.reports.iter().rev().take(5).collect();
-            panic!("waited in vain for: {what}; recorded {:?}, last reports {last:?}", world.recorded);
+            panic!("timed out waiting for: {what}; recorded {:?}, last reports {last:?}", world.recorded);
         }
     }
 

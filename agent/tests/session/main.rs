@@ -340,7 +340,7 @@ async fn manual_reset_is_reported_as_finding() {
         node.preflights.iter().any(|report| report.findings.iter().any(|finding| finding.check == "WasReset"))
     };
     fleet.until("the finding", |world| world.nodes.values().any(says_so)).await;
-    assert_eq!(machine.joins(), 1, "whoever reset it may not want it back");
+    assert_eq!(machine.joins(), 1, "a manually reset machine must not rejoin automatically");
     agent.shutdown.cancel();
     agent.end().await.unwrap();
 }

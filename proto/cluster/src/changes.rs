@@ -32,7 +32,7 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
         compare(&at, old_parts.get(part).copied(), new_parts.get(part).copied(), lines);
     }
     if lines.len() == before {
-        lines.push(format!("{path}: the same in another order"));
+        lines.push(format!("{path}: order changed"));
     }
 }
 
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn diff_reports_reordering() {
         let spec = |names: [&str; 2]| json!({ "pools": names.map(|name| mk_pool(name, 1)) });
-        assert_eq!(changes(&spec(["a", "b"]), &spec(["b", "a"])), ["spec.pools: the same in another order"]);
+        assert_eq!(changes(&spec(["a", "b"]), &spec(["b", "a"])), ["spec.pools: order changed"]);
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl Faults {
 
     fn once<'a>(&mut self, field: &str, name: &'a str, seen: &mut BTreeSet<&'a str>, what: &str) {
         if !seen.insert(name) {
-            self.add(field, format!("there is already a {what} {name:?}"));
+            self.add(field, format!("duplicate {what} {name:?}"));
         }
     }
 }
@@ -77,12 +77,14 @@ impl ClusterSpec {
                 if !node.address.is_empty() {
                     faults.check(&format!("{field}.address"), check_addresses(&node.address));
                     if let Some(address) = node.addresses().find(|address| !addresses.insert(*address)) {
-                        faults.add(&format!("{field}.address"), format!("another node has {address} already"));
+                        faults.add(&format!("{field}.address"), format!("{address} is already used by another node"));
                     }
                 }
                 if node.provider_id.contains(|c: char| c.is_whitespace() || c.is_control()) {
-                    faults
-                        .add(&format!("{field}.providerID"), "has a blank in it; write it as the cloud provider does");
+                    faults.add(
+                        &format!("{field}.providerID"),
+                        "must not contain whitespace; use the cloud provider's format",
+                    );
                 }
                 node.selector.check(&format!("{field}.match"), &mut faults);
             }
@@ -101,13 +103,14 @@ impl ClusterSpec {
     fn check_trust(&self, pool: &Pool, field: &str, faults: &mut Faults) {
         if pool.role == Role::ControlPlane && self.admission(pool) == Admission::Token {
             let problem = format!(
-                "pool {:?} has control planes, which receive CA keys: a token of the pool is not enough; write admission: approve or bound in it",
+                "pool {:?} has control planes, which receive CA keys: a pool token is not enough; set admission: \
+                 approve or bound",
                 pool.name
             );
             faults.add(&format!("{field}.admission"), problem);
         }
         if pool.role == Role::ControlPlane && pool.firmware_keys {
-            let problem = "is for workers: no key lets a control plane in by itself; take it out";
+            let problem = "applies to workers only: a key alone cannot admit a control plane; remove this field";
             faults.add(&format!("{field}.firmwareKeys"), problem);
         }
         match (pool.discovery, pool.unsafe_skip_ca_verification) {
@@ -117,12 +120,12 @@ impl ClusterSpec {
             ),
             (Discovery::File, true) => faults.add(
                 &format!("{field}.unsafeSkipCAVerification"),
-                "unsafeSkipCAVerification has a meaning only with discovery: token-unsafe",
+                "unsafeSkipCAVerification only applies with discovery: token-unsafe",
             ),
             (Discovery::File | Discovery::Token, _) | (Discovery::TokenUnsafe, true) => {}
         }
         if self.has_closed_cluster_info() && pool.discovery != Discovery::File {
-            let problem = "must be file: clusterInfo is closed, so that nobody can discover the cluster by token";
+            let problem = "must be file: clusterInfo is closed, which disables token discovery";
             faults.add(&format!("{field}.discovery"), problem);
         }
     }

@@ -196,7 +196,7 @@ impl Facts {
         if serde_json::to_vec(self).is_ok_and(|json| json.len() as u64 <= FACTS_MAX) {
             return Ok(());
         }
-        Err(format!("what the machine claims is longer than {FACTS_MAX} bytes"))
+        Err(format!("the machine's facts are longer than {FACTS_MAX} bytes"))
     }
 
     /// Returns only the facts that help a person recognise the machine, for compact displays.

@@ -211,9 +211,9 @@ impl Orderable {
     pub fn check(self, argument: &str) -> Result<(), String> {
         let is_word = argument.starts_with(char::is_alphanumeric) && crate::claim::word(argument) == argument;
         match self.argument {
-            None if !argument.is_empty() => Err("this kind of job takes none".to_owned()),
+            None if !argument.is_empty() => Err("this kind of job takes no argument".to_owned()),
             Some(name) if !is_word || !argument.is_ascii() => {
-                Err(format!("must be {name}: up to 64 letters, digits and -_.:+/, the first a letter or digit"))
+                Err(format!("must be {name}: up to 64 letters, digits and -_.:+/, starting with a letter or digit"))
             }
             None | Some(_) => Ok(()),
         }

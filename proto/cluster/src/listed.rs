@@ -22,7 +22,7 @@ impl NearMatch<'_> {
     /// Describes the mismatch, using only values from the cluster file.
     #[must_use]
     pub fn sentence(&self) -> String {
-        format!("it has a mark that is listed for {}, but not {}", self.node.name, self.missing.join(", "))
+        format!("it has an identifier that is listed for {}, but not {}", self.node.name, self.missing.join(", "))
     }
 }
 

@@ -110,9 +110,9 @@ impl ClusterSpec {
         for (at, pool) in self.pools.iter().enumerate().filter(|(_, pool)| !pool.max_unavailable.is_null()) {
             let field = format!("spec.pools[{at}].maxUnavailable");
             match budget(&pool.max_unavailable, 1) {
-                None => faults.add(&field, "must be a number from 1 on, or a share from 1% to 100%"),
+                None => faults.add(&field, "must be a positive integer, or a percentage from 1% to 100%"),
                 Some(_) if pool.role == Role::ControlPlane && pool.max_unavailable != 1 => {
-                    faults.add(&field, "control planes always go one at a time: leave it out");
+                    faults.add(&field, "control planes are always maintained one at a time: remove this field");
                 }
                 Some(_) => {}
             }

@@ -76,7 +76,7 @@ impl fmt::Debug for NodeName {
 pub fn check_label(name: &str) -> Result<(), String> {
     let fault = if name.contains('.') { Some("it has a dot".to_owned()) } else { fault_of(name) };
     let form = format!("lower-case letters, digits and '-', at most {LABEL_MAX}");
-    fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 label: {why} ({form})")))
+    fault.map_or(Ok(()), |why| Err(format!("{name:?} is not a DNS-1123 label: {why} ({form})")))
 }
 
 /// Validates a DNS-1123 subdomain: labels joined by dots, at most 253 characters. Used for node
@@ -88,7 +88,7 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
     let is_long = name.len() > SUBDOMAIN_MAX;
     let fault = if is_long { Some("it is too long".to_owned()) } else { name.split('.').find_map(fault_of) };
     let form = format!("lower-case letters, digits, '-' and '.', at most {SUBDOMAIN_MAX}");
-    fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 subdomain: {why} ({form})")))
+    fault.map_or(Ok(()), |why| Err(format!("{name:?} is not a DNS-1123 subdomain: {why} ({form})")))
 }
 
 /// Validates a user name: a DNS-1123 subdomain that fits into a certificate's common name.
@@ -138,9 +138,9 @@ pub fn check_addresses(text: &str) -> Result<(), String> {
     match families.as_deref() {
         Some([_]) => Ok(()),
         Some([one, two]) if one != two => Ok(()),
-        Some(_) => Err(format!("{text:?} is more than one address of each family")),
+        Some(_) => Err(format!("{text:?} has more than one address per IP family")),
         None => Err(format!(
-            "{text:?} is no IP address: write it like 192.0.2.11, or 192.0.2.11,2001:db8::11 for dual-stack"
+            "{text:?} is not an IP address: write it like 192.0.2.11, or 192.0.2.11,2001:db8::11 for dual-stack"
         )),
     }
 }
@@ -154,8 +154,8 @@ pub fn check_subnets(text: &str) -> Result<(), String> {
     match families.as_deref() {
         Some([_]) => Ok(()),
         Some([one, two]) if one != two => Ok(()),
-        Some(_) => Err(format!("{text:?} is more than one subnet of each family")),
-        None => Err(format!("{text:?} is no subnet: write it like 10.244.0.0/16")),
+        Some(_) => Err(format!("{text:?} has more than one subnet per IP family")),
+        None => Err(format!("{text:?} is not a subnet: write it like 10.244.0.0/16")),
     }
 }
 

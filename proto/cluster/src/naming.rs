@@ -58,14 +58,15 @@ impl<'a> NamePattern<'a> {
             rest = after;
         }
         if parts.is_empty() {
-            return Err(format!("{text:?} is the same for all machines: write hostname, or \"r{{rack}}-{{serial}}\""));
+            return Err(format!("{text:?} is the same for all machines: use hostname, or \"r{{rack}}-{{serial}}\""));
         }
         parts.push(Part::Text(rest));
         let shortest = parts.iter().map(|part| match part {
             Part::Text(text) => (*text).to_owned(),
             Part::Claim(_, (begin, end)) => format!("{begin}0{end}"),
         });
-        checked(&shortest.collect::<String>()).map_err(|why| format!("{text:?} makes no node names: {why}"))?;
+        checked(&shortest.collect::<String>())
+            .map_err(|why| format!("{text:?} cannot produce a valid node name: {why}"))?;
         Ok(Self(parts))
     }
 
@@ -90,7 +91,7 @@ impl<'a> NamePattern<'a> {
 fn checked(name: &str) -> Result<NodeName, String> {
     check_subdomain(name)?;
     if name.len() > NAME_MAX || name.parse::<IpAddr>().is_ok() {
-        return Err(format!("a name has at most {NAME_MAX} characters, and is no address"));
+        return Err(format!("a name must have at most {NAME_MAX} characters and must not be an IP address"));
     }
     NodeName::parse(name)
 }
@@ -104,7 +105,7 @@ fn placeholder(inside: &str) -> Result<Part<'_>, String> {
         ("asset", _) => Source::Asset,
         ("rack", _) => Source::Label("rack"),
         (_, Some(label)) if !label.is_empty() => Source::Label(label),
-        _ => return Err(format!("{key:?} is none of hostname, serial, asset, rack and label.NAME")),
+        _ => return Err(format!("{key:?} is not one of hostname, serial, asset, rack or label.NAME")),
     };
     let form = form.split_once('*').ok_or_else(|| format!("{form:?} needs one '*', as in {{hostname:worker-*}}"))?;
     Ok(Part::Claim(source, form))
@@ -122,9 +123,9 @@ impl Source<'_> {
         if claim.is_empty() || UNNAMED.contains(&claim.as_str()) {
             Err(format!("it has no {what} of its own"))
         } else if !claim.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
-            Err(format!("its {what} has other characters than letters, digits and '-'"))
+            Err(format!("its {what} has characters other than letters, digits and '-'"))
         } else if !claim.strip_prefix(begin).is_some_and(|rest| rest.ends_with(end)) {
-            Err(format!("its {what} does not fit {begin}*{end}"))
+            Err(format!("its {what} does not match {begin}*{end}"))
         } else {
             Ok(claim)
         }
@@ -194,11 +195,11 @@ mod tests {
             ("hostname", "localhost.localdomain", "no host name"),
             ("hostname", "(none)", "no host name"),
             ("hostname", "192.0.2.7", "no host name"),
-            ("hostname", "rack_7", "other characters"),
-            ("hostname", "w1, which is fine. Approve it", "other characters"),
+            ("hostname", "rack_7", "characters other than"),
+            ("hostname", "w1, which is fine. Approve it", "characters other than"),
             ("hostname", "-w1", "begin or end"),
             ("hostname", &long, "longer than 63"),
-            ("{hostname:w*}", "cp4", "does not fit w*"),
+            ("{hostname:w*}", "cp4", "does not match w*"),
             ("{asset}", "w1", "no asset tag"),
         ] {
             let said = name(pattern, hostname).unwrap_err();
@@ -210,11 +211,11 @@ mod tests {
     fn invalid_patterns_are_rejected() {
         for (pattern, why) in [
             ("worker", "the same for all"),
-            ("{host}", "none of hostname"),
+            ("{host}", "not one of hostname"),
             ("{hostname", "without '}'"),
             ("{hostname:w}", "needs one '*'"),
-            ("192.0.2.{hostname}", "is no address"),
-            ("{hostname:*w*}", "makes no node names"),
+            ("192.0.2.{hostname}", "must not be an IP address"),
+            ("{hostname:*w*}", "cannot produce a valid node name"),
             ("Rack-{serial}", "upper-case"),
         ] {
             let said = NamePattern::parse(pattern).unwrap_err();

@@ -77,11 +77,11 @@ impl Survey {
     #[must_use]
     pub fn etcd_problem(&self) -> Option<String> {
         if self.etcd.is_empty() {
-            return Some("the members of etcd could not be listed".to_owned());
+            return Some("failed to list etcd members".to_owned());
         }
         let unwell = self.etcd.iter().find(|member| member.learner || Numbers::of(&member.version).is_none())?;
         let why = if unwell.learner { "is a learner" } else { "does not answer" };
-        Some(format!("member {:?} of etcd {why}", claim::word(&unwell.name)))
+        Some(format!("etcd member {:?} {why}", claim::word(&unwell.name)))
     }
 
     /// Checks whether stacked etcd is ready for an upgrade to Kubernetes `version`.
@@ -95,8 +95,8 @@ impl Survey {
         if let Some(member) = before("3.5.0").next() {
             let (name, says) = (claim::word(&member.name), claim::word(&member.version));
             return EtcdVerdict::TooOld(format!(
-                "member {name} of etcd runs {says}; {version} brings etcd 3.6, and one step reaches 3.5.26 only from \
-                 3.5: bring all members to 3.5 first"
+                "etcd member {name} runs {says}; {version} installs etcd 3.6, and the intermediate upgrade to \
+                 3.5.26 requires 3.5: upgrade all members to 3.5 first"
             ));
         }
         let old: Vec<String> = before(ETCD_STEP_TAG).map(|member| claim::word(&member.name)).collect();
@@ -116,7 +116,7 @@ impl Release {
         let has_zero = |part: &str| part.starts_with('0') && part[1..].starts_with(|c: char| c.is_ascii_digit());
         let is_padded = version.splitn(3, '.').any(has_zero);
         if version != self.version || is_padded || !version.starts_with("v1.") || Numbers::of(&version).is_none() {
-            return vec![format!("{version:?} is no version of Kubernetes, such as v1.34.3")];
+            return vec![format!("{version:?} is not a Kubernetes version such as v1.34.3")];
         }
         if self.files.len() > FILES_MAX {
             return vec![format!("{version} has more than {FILES_MAX} files")];
@@ -137,7 +137,7 @@ fn fault(file: &NamedFile) -> Option<&'static str> {
     } else if !is_place || file.url.len() > URL_MAX || file.url.contains(char::is_control) {
         Some("its url must begin with http://, https:// or /, and have at most 512 bytes")
     } else if has_user || file.url.contains('?') {
-        Some("its url must not hold a user, a password or a query: it is stored, and not as a secret")
+        Some("its url must not contain a user, password or query, because it is stored unencrypted")
     } else if file.sha256.len() != 64 || !file.sha256.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         Some("its sha256 must be 64 hexadecimal digits")
     } else {

@@ -15,7 +15,7 @@ pub const NOT_CHECKED: &str = "NotChecked";
 /// The inputs of the preflight checks. An empty field is unknown or not required.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a setting of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent settings")]
 pub struct Requirements {
     /// The machine's intended role, or `None` if no cluster has admitted it.
     pub role: Option<Role>,

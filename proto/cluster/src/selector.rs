@@ -56,7 +56,7 @@ fn one_or_several<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Stri
     let text = |value: Value| match value {
         Value::String(mac) => Ok(mac),
         other => Err(D::Error::custom(format!(
-            "{other} is no text, and was perhaps not read as you wrote it; put the MAC address in quotes"
+            "{other} is not a string and may have been misread; put the MAC address in quotes"
         ))),
     };
     match Value::deserialize(deserializer)? {
@@ -94,10 +94,11 @@ impl Selector {
         let texts = [uuid, serial, hostname, asset, product, manufacturer, board_serial];
         let mut texts = texts.into_iter().chain(labels.iter().flat_map(|(key, value)| [key, value]));
         if texts.any(|text| text.len() > TEXT_MAX) {
-            faults.add(field, format!("has a text of more than {TEXT_MAX} bytes"));
+            faults.add(field, format!("has a value of more than {TEXT_MAX} bytes"));
         }
         for mac in macs.iter().filter(|mac| !is_mac(mac)) {
-            faults.add(&format!("{field}.mac"), format!("{mac:?} is no MAC address; write it like 52:54:00:12:34:56"));
+            faults
+                .add(&format!("{field}.mac"), format!("{mac:?} is not a MAC address; write it like 52:54:00:12:34:56"));
         }
     }
 
@@ -119,7 +120,7 @@ impl Selector {
     pub fn of_terms<T: AsRef<str>>(terms: &[T]) -> Result<Self, String> {
         let mut selector = Self::default();
         for term in terms.iter().map(AsRef::as_ref) {
-            let wrong = || format!("{term:?} is none of KEY=VALUE with one of the keys {KEYS}");
+            let wrong = || format!("{term:?} is not KEY=VALUE with one of the keys {KEYS}");
             let (key, value) = term.split_once('=').filter(|(_, value)| !value.is_empty()).ok_or_else(wrong)?;
             if let Some((_, text)) = selector.texts().into_iter().find(|(name, _)| *name == key) {
                 value.clone_into(text);

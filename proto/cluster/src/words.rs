@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// The error returned when a string matches no variant of an enum.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{word:?} is not possible here; it is one of {known}")]
+#[error("{word:?} is not valid; expected one of {known}")]
 pub struct UnknownWord {
     word: String,
     known: String,
@@ -167,7 +167,7 @@ mod tests {
         }
         for bad in ["", "Worker", "worker ", "master"] {
             let said = bad.parse::<Role>().unwrap_err().to_string();
-            assert_eq!(said, format!("{bad:?} is not possible here; it is one of control-plane, worker"));
+            assert_eq!(said, format!("{bad:?} is not valid; expected one of control-plane, worker"));
         }
     }
 }

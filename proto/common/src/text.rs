@@ -80,17 +80,19 @@ pub fn changed_argument(arguments: impl IntoIterator<Item = OsString>) -> Option
             let begins = at == 0 || argument[..at].ends_with('=');
             let is_quote = DOUBLE_QUOTES.contains(&letter) || SINGLE_QUOTES.contains(&letter);
             let what = match letter {
-                '\r' => "a carriage return, as files from Windows have at the end of each line",
+                '\r' => "a carriage return from a Windows line ending",
                 _ if is_other_space(letter) => "a character that looks like a space",
-                _ if WITHOUT_WIDTH.contains(&letter) => "a character that can't be seen",
+                _ if WITHOUT_WIDTH.contains(&letter) => "an invisible character",
                 // Dashes and quotes are intentional in free text, such as a reason.
                 _ if DASHES.contains(&letter) && !argument.contains(' ') => "a dash in place of - or --",
-                _ if is_quote && begins => "a curly quote, which the shell does not take away",
+                _ if is_quote && begins => "a curly quote, which the shell does not remove",
                 _ => return None,
             };
             Some((u32::from(letter), what))
         })?;
-        Some(format!("argument {number} has {what} (U+{letter:04X}). Pasted lines often do: type the line anew"))
+        Some(format!(
+            "argument {number} has {what} (U+{letter:04X}). This is common in pasted text: retype the command"
+        ))
     })
 }
 

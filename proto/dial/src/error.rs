@@ -70,30 +70,32 @@ impl Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Silent => out.write_str("nobody answers: the host is down, or a firewall drops the packets"),
+            Self::Silent => out.write_str("connection timed out: the host is down, or a firewall drops the packets"),
             Self::Refused => {
                 out.write_str("connection refused: nothing listens on this port, or a firewall rejects it")
             }
             Self::NoRoute(error) if error.kind() == ErrorKind::HostUnreachable => {
-                out.write_str("no route to the host: it is down, or a firewall on it or on the way rejects this port")
+                out.write_str("no route to the host: it is down, or a firewall rejects this port")
             }
             Self::NoRoute(_) => {
-                out.write_str("no route to its network: look at this machine's addresses and routes (`ip route`)")
+                out.write_str("no route to the network: check this machine's addresses and routes (`ip route`)")
             }
             Self::Stalled => out.write_str(
-                "connected, but the TLS handshake stands still. The usual reason is the MTU: a switch or tunnel on the \
-                 way drops large packets (compare `ip link` at both ends). Or the program there hangs",
+                "connected, but the TLS handshake timed out. The usual reason is the MTU: a switch or tunnel on \
+                 the path drops large packets (compare `ip link` at both ends). The remote process may also be hung",
             ),
             Self::HungUp => out.write_str(
-                "connected, but the other end hung up in the TLS handshake: a load balancer without a backend, a \
-                 firewall that inspects TLS, or a server that is full or stops",
+                "connected, but the peer closed the connection during the TLS handshake. Possible causes: a load \
+                 balancer without a backend, a firewall that inspects TLS, or a server that is overloaded or \
+                 shutting down",
             ),
             Self::NotTls => {
-                out.write_str("something answers that speaks no TLS: another program, or a proxy. Check the port")
+                out.write_str("the response is not TLS: another service or a proxy listens there. Check the port")
             }
             Self::OtherTls(error) => write!(
                 out,
-                "another program answers, or a proxy that ends TLS instead of passing it through ({error}). Check the port"
+                "the peer is another service, or a proxy that terminates TLS instead of passing it through \
+                 ({error}). Check the port"
             ),
             Self::Tls(error) => match VerifyError::find(error) {
                 Some(rejected) => write!(out, "{rejected}"),

@@ -75,7 +75,7 @@ pub async fn resolve(authority: &str, within: Duration) -> Result<Vec<SocketAddr
     match timeout(within, tokio::spawn(look_up(authority.to_owned()))).await {
         Ok(Ok(found)) => found,
         Ok(Err(ended)) => Err(ended.to_string()),
-        Err(_) => Err(format!("no name server answered within {within:.1?}: look at /etc/resolv.conf")),
+        Err(_) => Err(format!("no name server answered within {within:.1?}: check /etc/resolv.conf")),
     }
 }
 
@@ -105,7 +105,7 @@ async fn connect<S: Send>(authority: &str, within: Duration, handshake: Handshak
         return Err(Error { is_name: authority.parse::<SocketAddr>().is_err(), unresolved, faults });
     };
     for (address, fault) in faults.iter().filter(|(address, _)| news.contains(address)) {
-        tracing::warn!(name = %authority, %address, %used, "{address} does not work, so another address is used: {fault}");
+        tracing::warn!(name = %authority, %address, %used, "{address} failed, using another address: {fault}");
     }
     Ok(stream)
 }

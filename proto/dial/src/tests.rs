@@ -44,12 +44,12 @@ enum There {
 }
 
 const BAD: [(There, &str); 7] = [
-    (There::BlackHole, "nobody answers"),
+    (There::BlackHole, "connection timed out"),
     (There::Nothing, "connection refused"),
-    (There::Mute, "connected, but the TLS handshake stands still. The usual reason is the MTU"),
-    (There::HangsUp, "hung up in the TLS handshake"),
-    (There::Http, "speaks no TLS"),
-    (There::OtherProtocol, "another program answers"),
+    (There::Mute, "connected, but the TLS handshake timed out. The usual reason is the MTU"),
+    (There::HangsUp, "closed the connection during the TLS handshake"),
+    (There::Http, "response is not TLS"),
+    (There::OtherProtocol, "peer is another service"),
     (There::Stranger, "invalid peer certificate"),
 ];
 
@@ -157,7 +157,7 @@ async fn error_lists_all_addresses_with_certificate_error_as_source() {
     name("none.test:1", &[hole, stranger, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);
     let error = call("none.test:1", 3 * SHORT).await.unwrap_err();
     let said = error.to_string();
-    assert!(said.starts_with("at 127.0.0.1: nobody answers"), "{said}");
+    assert!(said.starts_with("at 127.0.0.1: connection timed out"), "{said}");
     assert!(said.contains("; at 224.0.0.1, 224.0.0.2: no route"), "{said}");
     assert!(std::error::Error::source(&error).unwrap().to_string().contains("certificate"));
 }

@@ -39,7 +39,7 @@ impl fmt::Debug for TlsIdentity {
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The key is invalid or does not match the certificate.
-    #[error("certificate and private key do not fit: {0}")]
+    #[error("certificate and private key do not match: {0}")]
     Key(#[source] rustls::Error),
     /// The leaf certificate has no valid SPIFFE ID.
     #[error("the certificate carries no identity")]

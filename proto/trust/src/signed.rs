@@ -29,7 +29,7 @@ impl IdentityCell {
         let own = self.certified_key();
         let unusable = |why: &str| IdentityError::Key(rustls::Error::General(why.to_owned()));
         let signer = own.key.choose_scheme(&[SignatureScheme::ECDSA_NISTP256_SHA256]);
-        let signer = signer.ok_or_else(|| unusable("the key is not one of P-256"))?;
+        let signer = signer.ok_or_else(|| unusable("the key is not a P-256 key"))?;
         let signature = signer.sign(&[AUDIT_HEAD, head].concat()).map_err(IdentityError::Key)?;
         Ok(ServerSignature { chain: own.cert.iter().map(|der| der.to_vec()).collect(), signature })
     }

@@ -138,14 +138,15 @@ fn check_name(name: &str) -> Result<(), SpiffeError> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SpiffeError {
     /// The URI does not have the form `spiffe://<fleet>/<role>/<id>`.
-    #[error("an identity has the form spiffe://<fleet>/<role>/<id>")]
+    #[error("a SPIFFE ID must have the form spiffe://<fleet>/<role>/<id>")]
     Form,
     /// The role is unknown.
-    #[error("the role of an identity is server, node or operator")]
+    #[error("the role in a SPIFFE ID must be server, node or operator")]
     Role,
     /// The fleet or ID has an invalid character, an empty part or an invalid length.
     #[error(
-        "a fleet or id in an identity has 1 to 253 characters of a-z, 0-9, '.' and '-', and starts and ends with a letter or digit"
+        "a fleet or id in a SPIFFE ID must have 1 to 253 characters of a-z, 0-9, '.' and '-', and start and end \
+         with a letter or digit"
     )]
     Name,
     /// The certificate does not have exactly one URI SAN.

@@ -43,7 +43,7 @@ pub fn token_key_sha256(token: &str) -> [u8; 32] {
 fn key(token: &str) -> Ed25519KeyPair {
     let hash = Sha256::new().chain_update(b"muster/token/v1\0").chain_update(token);
     let seed = Zeroizing::new(<[u8; 32]>::from(hash.finalize()));
-    Ed25519KeyPair::from_seed_unchecked(seed.as_slice()).expect("any 32 bytes are a seed of Ed25519")
+    Ed25519KeyPair::from_seed_unchecked(seed.as_slice()).expect("any 32 bytes are a valid Ed25519 seed")
 }
 
 /// Proof that the author of a statement holds a token.

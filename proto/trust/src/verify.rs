@@ -26,7 +26,7 @@ macro_rules! tls13_signatures {
             _: &CertificateDer<'_>,
             _: &rustls::DigitallySignedStruct,
         ) -> Result<rustls::client::danger::HandshakeSignatureValid, Error> {
-            Err(Error::General("only TLS 1.3 is spoken here".to_owned()))
+            Err(Error::General("only TLS 1.3 is supported".to_owned()))
         }
 
         fn verify_tls13_signature(

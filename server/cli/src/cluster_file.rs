@@ -44,8 +44,8 @@ struct Metadata {
 pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if is_kubeadm_file(text) {
         let message =
-            format!("{file} is a configuration of kubeadm, not a cluster file (apiVersion: muster/v1, kind: Cluster)");
-        let next = format!("muster cluster import --kubeadm {file} prints a cluster file made from it");
+            format!("{file} is a kubeadm configuration, not a cluster file (apiVersion: muster/v1, kind: Cluster)");
+        let next = format!("muster cluster import --kubeadm {file} converts it to a cluster file");
         return Err(Failure::new(Exit::Invalid, message).with_next(next));
     }
     let source = fault::Source { text, file };
@@ -57,7 +57,7 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     faults.check("apiVersion", wanted(&api_version, "apiVersion", "muster/v1"));
     faults.check("kind", wanted(&kind, "kind", "Cluster"));
     if !spec.name.is_empty() {
-        faults.add("spec.name", "a cluster's name stands under metadata");
+        faults.add("spec.name", "the cluster name belongs in metadata.name");
     }
     spec.name = metadata.name;
     faults.0.extend(cluster_spec::faults(&spec));
@@ -107,7 +107,7 @@ pub fn write(spec: &ClusterSpec) -> Result<String, Failure> {
 }
 
 fn wanted(value: &str, key: &str, wanted: &str) -> Result<(), String> {
-    if value == wanted { Ok(()) } else { Err(format!("{key} is {value:?}, only {wanted} is known")) }
+    if value == wanted { Ok(()) } else { Err(format!("{key} is {value:?}, only {wanted} is supported")) }
 }
 
 #[cfg(test)]

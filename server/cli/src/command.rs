@@ -104,7 +104,7 @@ pub(super) async fn run(
                 command => call(command, &session, globals, console).await,
             };
             if let Err(error) = context::learn(globals, environment, &session.told(), &session.url()) {
-                console.detail(&format!("the fleet's servers were not written down: {error}"));
+                console.detail(&format!("cannot save the fleet's server list: {error}"));
             }
             // Renew after the command, so that it is not delayed. Skip this for kubectl if the
             // fleet was not contacted or is unreachable, because kubectl would have to wait.
@@ -133,11 +133,9 @@ async fn follow_root(
         .and_then(|_| context::follow_root(globals, environment, &pin.to_string()).map_err(|error| error.to_string()));
     match followed {
         Ok(()) => {
-            console.say(&format!("the fleet has another root, {pin}: this context and its certificate follow it"))
+            console.say(&format!("the fleet's root CA changed to {pin}: this context and its certificate were updated"))
         }
-        Err(why) => {
-            console.warn(&format!("the fleet has another root, and this context does not follow it yet: {why}"))
-        }
+        Err(why) => console.warn(&format!("the fleet's root CA changed, but this context could not be updated: {why}")),
     }
 }
 
@@ -190,6 +188,6 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         | Command::Pin(_)
         | Command::Completion(_)
         | Command::Manual(_)
-        | Command::Help(_) => Err(Failure::new(Exit::Failed, "this command calls no server")),
+        | Command::Help(_) => Err(Failure::new(Exit::Failed, "internal error: this command does not call a server")),
     }
 }

@@ -48,10 +48,7 @@ pub(super) struct Console {
 
 impl Console {
     /// Creates a console on this process's standard streams.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "a named clock: ages and deadlines are shown to people, nothing is decided by it"
-    )]
+    #[expect(clippy::disallowed_methods, reason = "the wall clock is used only to display ages and deadlines")]
     pub(super) fn of_process(globals: &Globals, environment: &Environment) -> Self {
         Self {
             out: Box::new(std::io::stdout()),
@@ -220,7 +217,7 @@ impl Console {
         if !self.interactive {
             return Err(Failure::new(
                 Exit::Usage,
-                format!("{question} Standard input is no terminal, so nobody can be asked"),
+                format!("{question} Cannot prompt: standard input is not a terminal"),
             )
             .with_next("repeat the command with --yes"));
         }
@@ -254,10 +251,7 @@ impl Console {
     /// Fails if standard input is not a terminal or cannot be read.
     pub(super) fn secret(&mut self, question: &str) -> Result<Zeroizing<String>, Failure> {
         if !self.interactive {
-            return Err(Failure::new(
-                Exit::Usage,
-                "a passphrase is needed, and standard input is no terminal, so nobody can be asked",
-            ));
+            return Err(Failure::new(Exit::Usage, "cannot prompt for a passphrase: standard input is not a terminal"));
         }
         let _ = write!(self.err, "{question}").and_then(|()| self.err.flush());
         let typed = (self.read_hidden)(&mut self.input).map(Zeroizing::new);

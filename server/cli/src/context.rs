@@ -139,7 +139,7 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
         let known: Vec<&str> = config.contexts.keys().map(String::as_str).collect();
         return Err(Failure::new(
             Exit::Conflict,
-            format!("no context {name:?} in {}; there is: {}", path.display(), known.join(", ")),
+            format!("no context {name:?} in {}; available contexts: {}", path.display(), known.join(", ")),
         ));
     };
     if !globals.server.is_empty() {
@@ -147,7 +147,7 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
         context.learned.clear();
     }
     if context.all_servers().is_empty() {
-        return Err(invalid(&format!("context {name:?} in {} names no server", path.display())));
+        return Err(invalid(&format!("context {name:?} in {} lists no servers", path.display())));
     }
     Ok(context.in_file(&path))
 }
@@ -230,7 +230,7 @@ fn only_name(config: &Config, path: &Path) -> Result<String, Failure> {
         (None, _) => Err(invalid(&format!("{} has no context", path.display()))),
         (Some(_), Some(_)) => Err(invalid(&format!("{} has several contexts and no current_context", path.display()))
             .with_next(
-                "muster context list; then say which with --context NAME, or for good: muster context use NAME",
+                "muster context list; then select one with --context NAME, or set a default: muster context use NAME",
             )),
     }
 }
@@ -271,7 +271,7 @@ mod tests {
     fn current_context_resolves_paths_relative_to_file() {
         let context = choose_from(TWO, |_| ()).unwrap();
         let hosts = ["https://192.0.2.1:9445", "https://192.0.2.2:9445", "https://192.0.2.3:9445"];
-        assert_eq!(context.all_servers(), hosts, "those written by hand come first, and none comes twice");
+        assert_eq!(context.all_servers(), hosts, "manual entries come first, without duplicates");
         assert!(context.certificate.is_absolute() && context.certificate.ends_with("lab.crt"));
         assert_eq!(context.key, Path::new("/etc/lab.key"));
     }

@@ -118,7 +118,10 @@ async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
 async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exit, Failure> {
     let (sign_in, serving) = open(port, fleet, Board::default()).await?;
     console.data(sign_in.link())?;
-    console.say("Open this link in a browser on this machine: it works once. Ctrl-C ends the pages and changes nothing in the fleet.");
+    console.say(
+        "Open this link in a browser on this machine: it works once. Ctrl-C stops the dashboard without affecting \
+         the fleet.",
+    );
     Err(serving.await)
 }
 
@@ -126,7 +129,7 @@ async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exi
 /// serving fails.
 async fn open(port: u16, fleet: Rc<Fleet>, board: Board) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
     let failed =
-        move |error: io::Error| Failure::new(Exit::Failed, format!("localhost:{port} can't be listened on: {error}"));
+        move |error: io::Error| Failure::new(Exit::Failed, format!("cannot listen on localhost:{port}: {error}"));
     let (listener, second) = listen(port).await.map_err(failed)?;
     let port = listener.local_addr().map_err(failed)?.port();
     let (actions, asked) = actions::queue();

@@ -120,8 +120,9 @@ impl Diagnosis {
     fn without_fleet(&mut self, NoContext { failure, is_wanted }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_wanted => {
-                let why = "there is none before the first start (muster server init). An operator's own machine needs a context; on a server's host: muster operator \
-                           add NAME --role ROLE --to FOLDER, and what is in FOLDER goes into ~/.config/muster here";
+                let why = "no fleet exists before the first start (muster server init). A client machine needs a \
+                     context; on a server's host: muster operator add NAME --role ROLE --to FOLDER, then copy the \
+                     contents of FOLDER to ~/.config/muster here";
                 self.not_seen("fleet", why);
             }
             HostRole::Server | HostRole::StoppedServer | HostRole::RunningServer if !is_wanted => {
@@ -131,8 +132,8 @@ impl Diagnosis {
                 );
             }
             _ => {
-                let next = failure.next.clone().unwrap_or_else(|| "mend that, then: muster doctor".to_owned());
-                let why = "no command reaches the fleet from here";
+                let next = failure.next.clone().unwrap_or_else(|| "fix that, then: muster doctor".to_owned());
+                let why = "no command can reach the fleet from this machine";
                 self.saw("context", [Finding::problem("context", failure.message.clone(), why, next)]);
             }
         }
@@ -155,15 +156,15 @@ impl Diagnosis {
         }
         let count = |severity| self.findings.iter().filter(|finding| finding.severity == severity).count();
         lines.push(match (count(Severity::Problem), count(Severity::Warning)) {
-            (0, 0) if self.looked_at.is_empty() => "Nothing could be looked at.".to_owned(),
+            (0, 0) if self.looked_at.is_empty() => "Nothing could be checked.".to_owned(),
             (0, 0) => "Nothing is wrong.".to_owned(),
             (problems, warnings) => format!("Problems: {problems}. Warnings: {warnings}."),
         });
         if !self.looked_at.is_empty() {
-            lines.push(format!("Looked at: {}.", self.looked_at.join(", ")));
+            lines.push(format!("Checked: {}.", self.looked_at.join(", ")));
         }
         let unseen =
-            self.not_looked_at.iter().map(|Unseen { about, why }| format!("Not looked at: {about}: {}", plain(why)));
+            self.not_looked_at.iter().map(|Unseen { about, why }| format!("Not checked: {about}: {}", plain(why)));
         lines.extend(unseen);
         lines.join("\n")
     }
@@ -176,7 +177,7 @@ pub(super) async fn run(
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let spinner = console.spinner("asking the servers");
+    let spinner = console.spinner("querying the servers");
     let answers = Box::pin(ask_all(look, globals, environment, console.now())).await;
     spinner.finish_and_clear();
     let diagnosis = Diagnosis::of(look, &answers);

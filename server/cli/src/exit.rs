@@ -52,12 +52,12 @@ impl Exit {
             Exit::Failed => "failed",
             Exit::Usage => "wrong usage",
             Exit::Invalid => "a check failed, or the input is invalid",
-            Exit::Conflict => "not found, or in conflict with what is there",
+            Exit::Conflict => "not found, or in conflict with the current state",
             Exit::Unreachable => "no leader, no quorum, or no server reached",
             Exit::Sealed => "the server is sealed",
             Exit::TimedOut => "timed out waiting",
             Exit::NotAllowed => "not allowed",
-            Exit::NeedsPerson => "status: the fleet answers, and something in it needs a person",
+            Exit::NeedsPerson => "status: the fleet is reachable but needs attention",
         }
     }
 }
@@ -122,7 +122,8 @@ impl Failure {
     /// reasons.
     pub(super) fn sealed(message: String) -> Self {
         Self::new(Exit::Sealed, message).with_next(
-            "give the server its seal key back ([seal] of its settings says from where); it goes on by itself. Then: muster status",
+            "restore the server's seal key to the location set in [seal]; the server resumes automatically. Then: \
+             muster status",
         )
     }
 
@@ -147,29 +148,33 @@ impl Failure {
                     return Some(Self::new(Exit::Unreachable, cause.to_string()));
                 }
                 VerifyError::Removed { .. } => {
-                    return Some(Self::new(Exit::Unreachable, format!("{cause}, as `removed` of the context says")));
+                    return Some(Self::new(
+                        Exit::Unreachable,
+                        format!("{cause}, according to the context's `removed` list"),
+                    ));
                 }
                 VerifyError::WrongFleet { wanted, seen } => {
-                    let why = format!("the operator certificate is of fleet {wanted}, the server of fleet {seen}");
-                    let next = "check certificate and servers of the context; a fleet that was restored has another id, and its operators are added anew";
+                    let why =
+                        format!("the client certificate is for fleet {wanted}, but the server belongs to fleet {seen}");
+                    let next = "check the context's certificate and servers; a restored fleet has a new id, and its users \
+                         must be added again";
                     return Some(Self::new(Exit::NotAllowed, why).with_next(next));
                 }
                 VerifyError::Expired { .. } | VerifyError::NotYetValid { .. } => {
                     "compare the clock of this machine with that of the server"
                 }
                 _ => {
-                    "compare ca_hash of the context with `muster pin` on a server. If the fleet's authorities were exchanged since your \
-                     last command, ask an administrator to add you anew (`muster operator add`)"
+                    "compare the context's ca_hash with `muster pin` on a server. If the fleet's CAs were rotated \
+                     since your last command, ask an administrator to add you again (`muster operator add`)"
                 }
             };
             return Some(Self::new(Exit::Invalid, format!("the server is not trusted: {cause}")).with_next(next));
         }
         let alert = alert_of(error)?;
-        Some(
-            Self::new(Exit::NotAllowed, format!("the server refused the operator certificate: {alert:?}")).with_next(
-                "check certificate and key of the context; they may have expired or belong to another fleet; or that server's clock is wrong",
-            ),
-        )
+        Some(Self::new(Exit::NotAllowed, format!("the server refused the client certificate: {alert:?}")).with_next(
+            "check the context's certificate and key: they may have expired or belong to another fleet, or the \
+                 server's clock may be wrong",
+        ))
     }
 }
 

@@ -52,7 +52,11 @@ pub fn read(text: &str) -> Result<Inventory, String> {
     rows.iter()
         .enumerate()
         .try_for_each(|(at, row)| rows.iter().take(at).try_for_each(|earlier| row.check(earlier)))?;
-    if rows.is_empty() { Err("it lists no machine".to_owned()) } else { Ok(Inventory { rows, notes: reader.notes() }) }
+    if rows.is_empty() {
+        Err("the inventory lists no machines".to_owned())
+    } else {
+        Ok(Inventory { rows, notes: reader.notes() })
+    }
 }
 
 impl Row {
@@ -61,12 +65,9 @@ impl Row {
     fn check(&self, earlier: &Self) -> Result<(), String> {
         let (Self { place, node, .. }, first) = (self, &earlier.place);
         if node.name == earlier.node.name {
-            Err(format!("{place}: the name {} is in {first} already", node.name))
+            Err(format!("{place}: the name {} is in {first} too", node.name))
         } else if node.selector.is_same_machine(&earlier.node.selector) {
-            Err(format!(
-                "{place}: {} has the marks of {} in {first}: they would be one machine",
-                node.name, earlier.node.name
-            ))
+            Err(format!("{place}: {} has the same hardware identifiers as {} in {first}", node.name, earlier.node.name))
         } else {
             Ok(())
         }
@@ -104,7 +105,7 @@ pub fn name_in(spec: &mut ClusterSpec, inventory: Inventory, rename: bool) -> Re
         if !rename {
             let (place, name) = (&row.place, &row.node.name);
             return Err(format!(
-                "{place}: {name} is the machine that is listed as {}; --rename replaces that entry",
+                "{place}: the machine for {name} is already listed as {}; --rename replaces that entry",
                 old.name
             ));
         }
@@ -119,11 +120,12 @@ pub fn name_in(spec: &mut ClusterSpec, inventory: Inventory, rename: bool) -> Re
         }
         let by_role = pool_for(spec, &roles).map(|pool| pool.name.clone());
         let wanted = Some(pool).filter(|pool| !pool.is_empty()).or(named).or(by_role);
-        let wanted = wanted
-            .ok_or_else(|| format!("{place}: it names no pool: add a column \"pool\"; there are {}", names(spec)))?;
+        let wanted = wanted.ok_or_else(|| {
+            format!("{place}: no pool specified: add a column \"pool\"; the pools are {}", names(spec))
+        })?;
         let all = names(spec);
         let pool = spec.pools.iter_mut().find(|pool| pool.name == wanted);
-        let pool = pool.ok_or_else(|| format!("{place}: the cluster has no pool {wanted:?}; there are {all}"))?;
+        let pool = pool.ok_or_else(|| format!("{place}: the cluster has no pool {wanted:?}; the pools are {all}"))?;
         match pool.nodes.iter_mut().find(|known| known.name == node.name) {
             Some(known) => *known = node,
             None => pool.nodes.push(node),
@@ -183,13 +185,16 @@ mod tests {
     fn invalid_row_errors_name_row_and_problem() {
         for (text, why) in [
             ("name,mac\n", "no machine"),
-            ("name,mac\n,52:54:00:00:00:01\n", "line 2: it has no name"),
-            ("name,mac\nn1,\n", "which machine n1 is"),
-            ("name,rack\nn1,7\n", "call that so: rack"),
-            ("name,pool,mac\nn1,gpu,52:54:00:00:00:01\n", "no pool \"gpu\"; there are cp, w"),
+            ("name,mac\n,52:54:00:00:00:01\n", "line 2: missing node name"),
+            ("name,mac\nn1,\n", "no hardware identifier for n1"),
+            ("name,rack\nn1,7\n", "rename it accordingly: rack"),
+            ("name,pool,mac\nn1,gpu,52:54:00:00:00:01\n", "no pool \"gpu\"; the pools are cp, w"),
             ("name,mac\nn1\n", "line"),
             ("name,serial\nn1,S1\nn1,S2\n", "line 3: the name n1 is in line 2"),
-            ("name,mac\nn1,52:54:00:00:00:01\nn2,52-54-00-00-00-01\n", "line 3: n2 has the marks of n1 in line 2"),
+            (
+                "name,mac\nn1,52:54:00:00:00:01\nn2,52-54-00-00-00-01\n",
+                "line 3: n2 has the same hardware identifiers as n1 in line 2",
+            ),
             ("name,serial,Serial\nn1,S1,S2\n", "two columns"),
             ("n1,52:54:00:00:00:01\n", "must name the columns"),
             ("[{\"name\": \"N 1\"}]", "entry 1"),

@@ -39,7 +39,7 @@ impl MusterToken {
         let cleaned = Zeroizing::new(muster_common::text::value(text));
         let text = find_token(&cleaned);
         if token_id(text).is_none() {
-            let why = "this is no enrolment token: one is mst-, 8 and 32 characters of a-z and 0-9";
+            let why = "invalid enrolment token: expected mst-ID-SECRET, with 8 and 32 characters of a-z and 0-9";
             return Err(Failure::new(Exit::Invalid, why).with_next("muster token create"));
         }
         Ok(Self { text: Zeroizing::new(text.to_owned()) })

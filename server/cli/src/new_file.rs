@@ -17,7 +17,7 @@ use crate::exit::{Exit, Failure};
 pub(crate) fn begin(path: &Path) -> io::Result<NamedTempFile> {
     let folder = folder_of(path);
     if !folder.is_dir() {
-        let why = format!("there is no folder {}", folder.display());
+        let why = format!("directory {} does not exist", folder.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, why));
     }
     let mode = std::fs::Permissions::from_mode(0o600);
@@ -48,6 +48,9 @@ pub(crate) fn refuse_taken(path: &Path, what: &str) -> Result<(), Failure> {
 
 /// Returns the failure for a path that already exists.
 pub(crate) fn taken(path: &Path, what: &str) -> Failure {
-    Failure::new(Exit::Conflict, format!("{} is there already, and no {what} is ever overwritten", path.display()))
-        .with_next("choose another name")
+    Failure::new(
+        Exit::Conflict,
+        format!("{} already exists, and an existing {what} is never overwritten", path.display()),
+    )
+    .with_next("choose another name")
 }

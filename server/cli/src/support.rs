@@ -29,11 +29,11 @@ const WHAT: &str = "archive";
 
 /// The data that is never included in a bundle, each with an explanation.
 const LEFT_OUT: [(&str, &str); 5] = [
-    ("private keys", "whoever has one acts as that operator, server or machine, or signs for a cluster"),
-    ("tokens", "their public ids are in fleet/tokens.json; a token itself lets machines in"),
-    ("kubeconfigs", "whoever has one commands that cluster"),
+    ("private keys", "a key lets its holder act as that user, server or machine, or sign for a cluster"),
+    ("tokens", "their public ids are in fleet/tokens.json; a full token lets machines enrol"),
+    ("kubeconfigs", "a kubeconfig grants access to its cluster"),
     ("values in kubeadm fields that are called token, password, secret or key", "they are marked (left out)"),
-    ("the audit log", "muster audit export has it, if it is asked for"),
+    ("the audit log", "export it separately if needed: muster audit export"),
 ];
 
 /// A file in the support bundle.
@@ -119,7 +119,7 @@ pub(super) async fn run(
     if args.anonymous {
         new_file::refuse_taken(names_file, WHAT)?;
     }
-    let spinner = console.spinner("asking the servers");
+    let spinner = console.spinner("querying the servers");
     let answers = Box::pin(doctor::ask_all(look, globals, environment, console.now())).await;
     let diagnosis = Diagnosis::of(look, &answers);
     let mut bundle = Bundle {
@@ -139,7 +139,7 @@ pub(super) async fn run(
         archive::write_text(names_file, &names.legend())?;
         if !untold.is_empty() {
             let why = format!("the fleet did not send its {untold}: THEIR NAMES MAY STILL BE IN HERE");
-            bundle.miss("stand-ins for all names", why);
+            bundle.miss("pseudonyms for all names", why);
         }
     }
     bundle.add("CONTENTS.txt", "this list", "");
@@ -149,8 +149,9 @@ pub(super) async fn run(
     show(args, &bundle, (&contents, bytes), console)?;
     if args.anonymous && !untold.is_empty() {
         console.warn(&format!(
-            "WARNING: names may still be in {}: the fleet did not send its {untold}, so they could not be replaced. Make another archive when \
-             it answers, or look for them before you send this one",
+            "WARNING: names may still be in {}: the fleet did not send its {untold}, so they could not be \
+             replaced. Create another bundle when the fleet is reachable, or check for names before you send this \
+             one",
             args.file.display()
         ));
     }
@@ -177,10 +178,14 @@ fn show(
     }
     console.data(&format!("{contents}\n{file}: written, {} KiB", bytes.div_ceil(1024)))?;
     if args.anonymous {
-        console
-            .say(&format!("{file}.names says what each stand-in means: keep it here, and you understand the answer"));
+        console.say(&format!(
+            "{file}.names maps pseudonyms to real names: keep it private and use it to interpret replies"
+        ));
     } else {
-        console.say("It has names, addresses and serial numbers of machines; --anonymous puts stand-ins for them");
+        console.say(
+            "The bundle contains machine names, addresses and serial numbers; --anonymous replaces them with \
+             pseudonyms",
+        );
     }
     console.next(&format!("read it before you send it: tar -xzf {file}"));
     Ok(())

@@ -166,7 +166,7 @@ impl Problem {
     /// Returns the problem's heading for a list. Notices are marked, because the summary does not
     /// count them.
     pub(crate) fn heading(&self) -> String {
-        let mark = if self.severity == Severity::Notice { " (needs nobody yet)" } else { "" };
+        let mark = if self.severity == Severity::Notice { " (no action needed yet)" } else { "" };
         format!("{}{mark}", self.what)
     }
 }
@@ -243,7 +243,7 @@ fn sentence(known: &Known<'_>, problems: &[Problem], states: &BTreeMap<String, M
         (_, Some(first)) => return format!("{needs} things need you. First: {}.", first.what),
         (_, None) => {}
     }
-    let Some(status) = known.status else { return "Asking the fleet …".to_owned() };
+    let Some(status) = known.status else { return "Loading …".to_owned() };
     let count = |wanted| states.values().filter(|state| **state == wanted).count();
     let (ready, joining) = (count(MachineState::Ready), count(MachineState::Joining));
     let joining = if joining == 0 { String::new() } else { format!(", {joining} joining") };

@@ -37,7 +37,7 @@ impl<M: Machine> Consensus<M> {
             fill(&directory, store, id, peer, machine).await
         } else {
             drop(store);
-            Err(OpenError::Settings(format!("{} has a log already", data_dir.display())))
+            Err(OpenError::Settings(format!("{} already contains a Raft log", data_dir.display())))
         };
         // Also after an error: nothing may write to the directory once this function has returned.
         process::blocking(move || {
@@ -112,6 +112,6 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         Consensus::bootstrap_from(mk_options(&home), mk_peer(), &TestMachine::default()).await.unwrap();
         let again = Consensus::bootstrap_from(mk_options(&home), mk_peer(), &TestMachine::default()).await;
-        assert!(matches!(again, Err(OpenError::Settings(why)) if why.contains("has a log already")));
+        assert!(matches!(again, Err(OpenError::Settings(why)) if why.contains("already contains a Raft log")));
     }
 }

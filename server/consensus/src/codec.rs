@@ -50,7 +50,7 @@ const ENTRY_HEAD_BYTES: usize = 1 + 1 + 8;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The record was written in an unsupported format by another version of Muster.
-    #[error("{what} has format {found}, this program knows {FORMAT}: another version of muster wrote it")]
+    #[error("{what} has format {found}, but this binary supports {FORMAT}: another version of muster wrote it")]
     Format {
         /// A description of the record that cannot be read.
         what: &'static str,
@@ -59,8 +59,8 @@ pub enum Error {
     },
     /// The entry requires a newer version of Muster.
     #[error(
-        "a log entry needs version {needed} of the state, and this program knows {} at most: install the one that the other servers run \
-         (`muster server list`), or a later one",
+        "a log entry needs version {needed} of the state, but this binary supports up to {}: install the release \
+         that the other servers run (`muster server list`), or a later one",
         version::newest()
     )]
     Newer {
@@ -210,7 +210,7 @@ pub fn render_meta(meta: &SnapshotMeta) -> Vec<u8> {
 /// # Errors
 /// Returns an [`Error`] if the bytes are malformed or have an unsupported format.
 pub fn parse_meta(bytes: &[u8]) -> Result<SnapshotMeta, Error> {
-    let form: MetaForm = from_formatted("a snapshot's description", bytes)?;
+    let form: MetaForm = from_formatted("the Raft snapshot metadata", bytes)?;
     let membership_at = form.membership_at.map(|id| id.log_id());
     let membership = MembershipForm { configs: form.configs, peers: form.peers }.membership();
     let membership = StoredMembership::new(membership_at, membership);
@@ -292,7 +292,7 @@ struct FormatOnly {
 }
 
 fn to_json(form: &impl Serialize) -> String {
-    serde_json::to_string(form).expect("these forms have keys that are strings or numbers, so they always have a JSON")
+    serde_json::to_string(form).expect("all map keys are strings or numbers, so serialization cannot fail")
 }
 
 fn from_json<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {

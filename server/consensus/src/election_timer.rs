@@ -188,7 +188,7 @@ impl<M: Machine> ElectionTimer<M> {
         // Log once per lost leader: without a quorum, this server runs a pre-vote several times a
         // second.
         if self.election_events.lose_leader() {
-            tracing::info!(after_term, silent_ms, "no leader is heard; asking the other voters for an election");
+            tracing::info!(after_term, silent_ms, "election timeout expired; starting a pre-vote");
         }
         let would_win = pre_vote::would_win(&self.raft, &self.transport, self.timings).await;
         // Meanwhile a leader may have contacted this server, or it may have voted for another
@@ -198,7 +198,7 @@ impl<M: Machine> ElectionTimer<M> {
             waiting.extended = Some((asked, asked + timeout(self.timings, draw)));
             return true;
         }
-        tracing::debug!(after_term, silent_ms, "standing for election");
+        tracing::debug!(after_term, silent_ms, "starting an election");
         *waiting = self.wait(waiting.vote, waiting.lost);
         self.raft.trigger().elect().await.is_ok()
     }

@@ -16,10 +16,10 @@ pub enum OpenError {
     #[error(transparent)]
     Stored(#[from] codec::Error),
     /// A setting is invalid.
-    #[error("the settings of consensus make no sense: {0}")]
+    #[error("invalid Raft settings: {0}")]
     Settings(String),
     /// openraft did not start.
-    #[error("consensus did not start")]
+    #[error("failed to start Raft")]
     Core(#[source] Box<Fatal<ServerId>>),
 }
 
@@ -27,13 +27,13 @@ pub enum OpenError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// There was no leader before the deadline; nothing was proposed.
-    #[error("no server leads: a majority of the voters cannot reach each other")]
+    #[error("no Raft leader: quorum unavailable")]
     NoLeader,
     /// The command was fenced to a term that has ended; nothing was applied.
-    #[error("the term in which this was to be done is over")]
+    #[error("proposal rejected: the Raft term has changed")]
     Fenced,
     /// The command queue is full; nothing was proposed.
-    #[error("too many commands are waiting")]
+    #[error("the Raft proposal queue is full")]
     Overloaded,
     /// This server is stopping; nothing was proposed.
     #[error("this server is stopping")]
@@ -47,10 +47,10 @@ pub enum ProposeError {
         limit: usize,
     },
     /// The command cannot be serialised, which is a bug; nothing was proposed.
-    #[error("the command cannot be stored")]
+    #[error("the command cannot be serialized")]
     Malformed,
     /// The proposal timed out. The command may have been applied, or may still be.
-    #[error("no answer in time: whether the command was carried out is not known")]
+    #[error("timed out: the command may or may not have been applied")]
     TimedOut,
 }
 
@@ -71,7 +71,7 @@ impl ProposeError {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ReadError {
     /// This server is not the leader.
-    #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
+    #[error("this server is not the leader{}", leader.map(|id| format!("; the leader is server {id}")).unwrap_or_default())]
     NotLeader {
         /// The current leader, if known.
         leader: Option<ServerId>,
@@ -80,7 +80,7 @@ pub enum ReadError {
     #[error("this server is stopping")]
     Unavailable,
     /// A quorum did not confirm the leader before the deadline.
-    #[error("no majority confirmed in time that this server leads")]
+    #[error("timed out waiting for a quorum to confirm the leader")]
     TimedOut,
 }
 
@@ -88,22 +88,22 @@ pub enum ReadError {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ForwardError {
     /// This server is not the leader; nothing was proposed.
-    #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
+    #[error("this server is not the leader{}", leader.map(|id| format!("; the leader is server {id}")).unwrap_or_default())]
     NotLeader {
         /// The current leader, if known.
         leader: Option<ServerId>,
     },
     /// The proposal queue is full; nothing was proposed.
-    #[error("too many commands are waiting")]
+    #[error("the Raft proposal queue is full")]
     Overloaded,
     /// This server is stopping; nothing was proposed.
     #[error("this server is stopping")]
     Unavailable,
     /// The proposal is too large, or names a server other than its sender; nothing was proposed.
-    #[error("the proposal is not one that its sender may send")]
+    #[error("invalid proposal: too large, or its server id does not match the sender")]
     Malformed,
     /// The proposal was submitted, but leadership was lost or it timed out. It may have been
     /// applied, or may still be. Send it again.
-    #[error("whether the commands were carried out is not known")]
+    #[error("outcome unknown: the commands may or may not have been applied")]
     Unknown,
 }

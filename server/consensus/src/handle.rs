@@ -356,7 +356,7 @@ impl<M: Machine> Consensus<M> {
         let saved =
             raft.wait(Some(STOP_WAIT_MAX)).metrics(|now| now.snapshot >= Some(applied), "the last snapshot").await;
         if saved.is_err() {
-            tracing::warn!("no last snapshot could be saved; the next start applies the log instead");
+            tracing::warn!("failed to save a Raft snapshot at shutdown; the next start will replay the log");
         }
     }
 }

@@ -45,7 +45,7 @@ pub mod log_store;
 pub mod machine;
 pub mod membership;
 #[cfg(any(test, feature = "testing"))]
-#[allow(missing_docs, clippy::unwrap_used, reason = "its readers are tests")]
+#[allow(missing_docs, clippy::unwrap_used, reason = "used only by tests")]
 pub mod mesh;
 pub mod network;
 pub mod options;

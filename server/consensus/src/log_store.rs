@@ -109,13 +109,13 @@ impl<M: Machine> LogStore<M> {
         let Some(last) = self.last else { return Ok(()) };
         let voted = self.vote.map_or(0, |vote| vote.leader_id.term);
         if last.leader_id.term > voted || (last.index > 0 && self.vote.is_none()) {
-            let detail = format!("the log ends with an entry of term {last}, but the last vote is of term {voted}");
+            let detail = format!("the log ends with entry {last}, but the last vote is from term {voted}");
             return Err(muster_storage::Error::damaged("the vote", detail));
         }
         if self.committed > self.last {
             return Err(muster_storage::Error::damaged(
                 "the log",
-                format!("it ends at {last}, before what was committed"),
+                format!("it ends at {last}, before the commit index"),
             ));
         }
         Ok(())
@@ -316,7 +316,7 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
 fn unreadable(error: codec::Error) -> muster_storage::Error {
     muster_storage::Error::damaged(
         "the log",
-        format!("{error} (if another revision of Muster wrote it, it is whole: run that one)"),
+        format!("{error} (if another revision of Muster wrote it, the log is intact: run that revision)"),
     )
 }
 

@@ -87,5 +87,5 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
 }
 
 #[cfg(any(test, feature = "testing"))]
-#[allow(missing_docs, clippy::unwrap_used, reason = "its readers are tests")]
+#[allow(missing_docs, clippy::unwrap_used, reason = "used only by tests")]
 pub mod test_machine;

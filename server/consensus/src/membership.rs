@@ -37,25 +37,25 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum MembershipError {
     /// This server is not the leader; nothing was changed.
-    #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
+    #[error("this server is not the leader{}", leader.map(|id| format!("; the leader is server {id}")).unwrap_or_default())]
     NotLeader {
         /// The current leader, if known.
         leader: Option<ServerId>,
     },
     /// An earlier change is not committed yet; nothing was changed. Try again soon.
-    #[error("another change of the group is under way")]
+    #[error("another membership change is in progress")]
     Busy,
     /// The change would leave the group without voters.
-    #[error("a group needs a voter")]
+    #[error("the Raft group needs at least one voter")]
     NoVoter,
     /// The server is not a member. It must be added as a learner before it can be promoted.
     #[error("server {0} is not a learner of this group")]
     NotALearner(ServerId),
     /// The target of a leadership transfer is not a voter, or is too far behind.
-    #[error("server {0} is no voter of this group that has kept up")]
+    #[error("server {0} cannot become leader: it is not an up-to-date voter")]
     CannotLead(ServerId),
     /// The change may or may not have been applied. Check the status, then retry.
-    #[error("no answer in time: whether the group was changed is not known")]
+    #[error("timed out: the membership change may or may not have been applied")]
     TimedOut,
     /// This server is stopping.
     #[error("this server is stopping")]
@@ -194,7 +194,7 @@ impl<M: Machine> Consensus<M> {
         loop {
             let asked = in_time(HAND_OVER_WITHIN, self.transport().campaign(to, peer, HAND_OVER_WITHIN)).await;
             if let Err(error) = asked {
-                tracing::warn!(%error, to, "a server could not be told to take over");
+                tracing::warn!(%error, to, "failed to send the leadership transfer request");
                 return Err(MembershipError::CannotLead(to));
             }
             let other =
@@ -231,7 +231,7 @@ impl<M: Machine> Consensus<M> {
         if let Some((to, _)) = best.filter(|_| leads(self.raft())) {
             let handed_over = tokio::time::timeout(HAND_OVER_AT_STOP_WITHIN, self.hand_over_leadership(*to)).await;
             if !matches!(handed_over, Ok(Ok(()))) {
-                tracing::info!(to, "leadership could not be handed over; the others elect");
+                tracing::info!(to, "leadership transfer failed; the other voters will hold an election");
             }
         }
     }

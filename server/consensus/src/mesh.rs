@@ -345,7 +345,7 @@ pub async fn until<T>(mut look: impl FnMut() -> Option<T>) -> T {
             }
         }
     };
-    tokio::time::timeout(LONG, looking).await.expect("it never came")
+    tokio::time::timeout(LONG, looking).await.expect("timed out waiting for the condition")
 }
 
 pub fn texts(server: &Consensus<TestMachine>) -> Vec<String> {

@@ -63,7 +63,7 @@ impl Parts {
         stopping.store(true, Ordering::Release);
         proposer.abort();
         if let Err(error) = raft.shutdown().await {
-            tracing::warn!(%error, "consensus did not stop in order");
+            tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         for (what, task) in helpers {
             ended(what, task).await;
@@ -175,8 +175,8 @@ impl<M: Machine> Tasks<'_, M> {
         let parts = Parts {
             proposer: process::spawn(proposer.run()),
             helpers: vec![
-                ("the watch on leadership", process::spawn(watching.run())),
-                ("the election_timer", process::spawn(election_timer.run())),
+                ("the leadership tracker", process::spawn(watching.run())),
+                ("the election timer", process::spawn(election_timer.run())),
                 ("the timekeeper", process::spawn(self.time.clone().run(self.transport.clone()))),
                 ("the supervisor", process::spawn(supervisor.run())),
             ],
@@ -198,7 +198,7 @@ impl<M: Machine> Tasks<'_, M> {
 async fn ended(what: &str, task: impl Future<Output = Result<(), JoinError>>) {
     match tokio::time::timeout(STOP_WAIT_MAX, task).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => tracing::warn!(%error, "{what} ended badly"),
-        Err(_) => tracing::warn!("{what} did not end in time"),
+        Ok(Err(error)) => tracing::warn!(%error, "{what} panicked or was cancelled"),
+        Err(_) => tracing::warn!("timed out waiting for {what} to stop"),
     }
 }

@@ -68,25 +68,25 @@ pub struct Sender {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
     /// The sender is not a member of the group according to this server's log.
-    #[error("server {from} does not belong to this group")]
+    #[error("server {from} is not a member of this Raft group")]
     NotAMember {
         /// The sender's server id.
         from: ServerId,
     },
     /// The sender is not a voter, so it cannot be a leader or candidate.
-    #[error("server {from} does not vote in this group")]
+    #[error("server {from} is not a voter in this Raft group")]
     NotAVoter {
         /// The sender's server id.
         from: ServerId,
     },
     /// The vote in the message is not the sender's.
-    #[error("server {from} speaks for another server")]
+    #[error("server {from} sent a message with another server's vote")]
     NotItsOwn {
         /// The sender's server id.
         from: ServerId,
     },
     /// The entries' indices are not consecutive, or do not continue from `prev_log_id`.
-    #[error("the entries leave a gap before {index}")]
+    #[error("the log entries have a gap before index {index}")]
     Gap {
         /// The index of the first entry that is out of sequence.
         index: u64,

@@ -51,7 +51,7 @@ impl PeerLiveness {
         let contact = Contact { heard: Some(Instant::now()), ..Contact::default() };
         let before = self.peers().insert(from, contact).unwrap_or_default();
         if let (Some(missed), Some(_)) = (before.missed, before.told) {
-            tracing::info!(server = from, after_s = missed.elapsed().as_secs(), "a server answers again");
+            tracing::info!(server = from, after_s = missed.elapsed().as_secs(), "server is reachable again");
         }
     }
 
@@ -65,13 +65,13 @@ impl PeerLiveness {
         let silent = peer.missed.get_or_insert_with(Instant::now).elapsed();
         if silent >= LOST_AFTER && peer.told.is_none_or(|told| told.elapsed() >= LOST_AGAIN) {
             peer.told = Some(Instant::now());
-            let why = peer.why.clone().unwrap_or_else(|| "it did not answer in time".to_owned());
+            let why = peer.why.clone().unwrap_or_else(|| "request timed out".to_owned());
             drop(peers);
             tracing::warn!(
                 server = to,
                 silent_s = silent.as_secs(),
                 why,
-                "a server does not answer; it is asked again until it does (if it is gone for good: muster server remove {to})"
+                "server is unreachable; retrying (if it is permanently gone: muster server remove {to})"
             );
         }
     }
@@ -196,7 +196,7 @@ mod tests {
             liveness.heard(2);
             liveness.heard(2);
         });
-        assert!(back.len() == 1 && back[0].contains("answers again"), "{back:?}");
+        assert!(back.len() == 1 && back[0].contains("reachable again"), "{back:?}");
         // A brief outage, such as a restart, is not logged.
         let silent = logged(|| liveness.missed(2, None));
         assert!(silent.is_empty() && logged(|| liveness.heard(2)).is_empty());

@@ -231,7 +231,7 @@ impl<M: Machine> Pending<M> {
                 tracing::error!(
                     replies = replies.len(),
                     callers = self.callers.len(),
-                    "a proposal's replies do not fit"
+                    "a proposal's reply count does not match its caller count"
                 );
                 self.refuse(&ProposeError::TimedOut);
             }

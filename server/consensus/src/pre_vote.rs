@@ -100,7 +100,7 @@ pub(super) async fn would_win<M: Machine>(raft: &Raft<M>, transport: &Arc<dyn Tr
     let mut answers = BTreeMap::from([(group.id, PreVote::Granted)]);
     while !is_won(members, &answers) {
         let Some((id, answer)) = arrived.recv().await else {
-            tracing::debug!(?answers, "no majority would vote for this server");
+            tracing::debug!(?answers, "pre-vote did not reach a quorum");
             return false;
         };
         answers.insert(id, answer);

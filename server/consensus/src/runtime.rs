@@ -78,7 +78,7 @@ impl RngCore for Chance {
         let mut bytes = [0; 8];
         match aws_lc_rs::rand::fill(&mut bytes) {
             Ok(()) => u64::from_le_bytes(bytes),
-            Err(_) => process::end("the system gives no random numbers"),
+            Err(_) => process::end("the system random number generator failed"),
         }
     }
 

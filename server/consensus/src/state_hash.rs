@@ -128,8 +128,8 @@ mod tests {
         assert_eq!(windows(1..=1000, None), same);
         let other = windows(1..=1000, Some(300));
         assert_eq!(other[0], same[0], "it was the same until then");
-        assert_ne!(other[1], same[1], "nobody touched what was tampered with, and it is seen within the window");
-        assert_ne!(other[2], same[2], "and on and on");
+        assert_ne!(other[1], same[1], "corruption is detected even if no command touches the record");
+        assert_ne!(other[2], same[2], "later windows differ too");
     }
 
     #[test]

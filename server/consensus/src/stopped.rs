@@ -47,8 +47,9 @@ impl<M: Machine> Stopped<M> {
     /// still running or its log is damaged.
     pub async fn open(options: Options) -> Result<Self, OpenError> {
         let Options { data_dir, id, clock, .. } = options;
-        let no_log =
-            || OpenError::Settings(format!("{} has no log of a server that belonged to a group", data_dir.display()));
+        let no_log = || {
+            OpenError::Settings(format!("{} has no log: no Raft member has used this directory", data_dir.display()))
+        };
         if !DataDirectory::was_used(&data_dir) {
             return Err(no_log());
         }
@@ -137,7 +138,7 @@ impl<M: Machine> Stopped<M> {
 fn unusable(error: StorageError) -> OpenError {
     muster_storage::Error::damaged(
         "the log",
-        format!("{error} (if another revision of Muster wrote it, it is whole: run that one)"),
+        format!("{error} (if another revision of Muster wrote it, the log is intact: run that revision)"),
     )
     .into()
 }

@@ -86,7 +86,7 @@ impl<M: Machine> Supervisor<M> {
             Ok(None) => Ok(()),
             Err(error) => {
                 // The log stays longer than necessary; purging is retried after the next snapshot.
-                tracing::warn!(%error, "snapshots cannot be listed");
+                tracing::warn!(%error, "failed to list Raft snapshots");
                 Ok(())
             }
         }
@@ -96,6 +96,6 @@ impl<M: Machine> Supervisor<M> {
         if self.stopping.load(Ordering::Acquire) {
             return;
         }
-        process::end(&format!("consensus has died: {fatal}"))
+        process::end(&format!("fatal Raft error: {fatal}"))
     }
 }

@@ -35,20 +35,20 @@ pub type Installed = Result<InstallSnapshotResponse<ServerId>, RaftError<ServerI
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
     /// There is no connection, or it broke. The message may still have arrived.
-    #[error("it cannot be reached: {0}")]
+    #[error("peer is unreachable: {0}")]
     Unreachable(String),
     /// No response arrived before the deadline. The message may have arrived.
-    #[error("it did not answer in time")]
+    #[error("request timed out")]
     TimedOut,
     /// The message exceeds the transport's size limit; it was not sent.
-    #[error("the message is too large for the wire")]
+    #[error("the message exceeds the size limit")]
     TooLarge {
         /// The number of entries that would probably fit, at least 1.
         entries_hint: u64,
     },
     /// The peer rejected the message, because the sender is unknown to it or it is not the intended
     /// server. Holds the reason.
-    #[error("it refused: {0}")]
+    #[error("peer rejected the request: {0}")]
     Refused(String),
 }
 
@@ -78,7 +78,7 @@ pub fn believe_installed(
 }
 
 fn unbelieved() -> TransportError {
-    TransportError::Refused("it does not vote, and says that it knows of a later leader".to_owned())
+    TransportError::Refused("ignoring a higher term reported by a non-voter".to_owned())
 }
 
 /// The transport to all peers. Calls are independent and may run concurrently, even to the same

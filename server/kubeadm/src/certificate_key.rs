@@ -26,7 +26,7 @@ pub enum CertificateKeyError {
         found: usize,
     },
     /// The input contains a character that is not a hex digit.
-    #[error("character {position} of the certificate key is no hex digit")]
+    #[error("character {position} of the certificate key is not a hex digit")]
     Digit {
         /// The 1-based position of the invalid character.
         position: usize,
@@ -44,7 +44,7 @@ impl CertificateKey {
             return Err(CertificateKeyError::Digit { position: index + 1 });
         }
         let mut key = Self([0; LENGTH]);
-        hex::decode_to_slice(text, &mut key.0).expect("64 hex digits were counted above");
+        hex::decode_to_slice(text, &mut key.0).expect("the input was validated as 64 hex digits");
         Ok(key)
     }
 

@@ -99,7 +99,7 @@ pub struct Owner {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertsSecretError {
     /// The file does not belong to the etcd topology.
-    #[error("{0:?} is no file of this etcd topology")]
+    #[error("file {0:?} does not belong to this etcd topology")]
     ForeignFile(String),
     /// The Secret lacks an entry that the topology requires.
     #[error("{NAME} has no entry {0:?}")]
@@ -108,7 +108,7 @@ pub enum CertsSecretError {
     #[error("the entry {0:?} of {NAME} is malformed")]
     Malformed(String),
     /// The entry was encrypted with a different key or has been modified.
-    #[error("the entry {0:?} of {NAME} does not open with this certificate key")]
+    #[error("the entry {0:?} of {NAME} cannot be decrypted with this certificate key")]
     WrongKey(String),
     /// Encryption failed, so no Secret was built.
     #[error("encryption failed")]

@@ -102,7 +102,7 @@ mod tests {
         };
         assert_eq!(with("k8s.example.org").unwrap(), "k8s.example.org:6443");
         assert_eq!(with("[2001:db8::1]").unwrap(), "[2001:db8::1]:6443");
-        assert_eq!(with("2001:db8::1").unwrap(), "2001:db8::1", "what can't be read is shown as it is");
+        assert_eq!(with("2001:db8::1").unwrap(), "2001:db8::1", "an unparsable endpoint is returned unchanged");
         assert_eq!(with(" "), None);
     }
 }

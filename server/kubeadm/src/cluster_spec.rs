@@ -43,7 +43,7 @@ pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
 /// Returns a message if the version is malformed or unsupported.
 pub fn check_version(version: &str) -> Result<(), String> {
     if !version.starts_with('v') {
-        return Err(format!("{version:?} is no Kubernetes version: write it like v1.36.2"));
+        return Err(format!("{version:?} is not a Kubernetes version: write it like v1.36.2"));
     }
     KubernetesVersion::parse_supported(version).map(|_| ()).map_err(|error| error.to_string())
 }
@@ -62,18 +62,19 @@ fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults)
         // Labels are joined with commas on the kubelet's command line, so an invalid one could
         // inject others.
         if !labels::is_key(key) || !labels::is_value(value) {
-            faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is no Kubernetes label"));
+            faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is not a valid Kubernetes label"));
         }
     }
     let needs_files = pool.role == Role::ControlPlane && external_etcd_files(&spec.kubeadm).is_some();
     if needs_files && pool.certificates == Certificates::Secret {
-        let problem = "must be direct: etcd is outside of the cluster, and its client's files, which kubeadm-certs would have to hold, are not Muster's";
+        let problem = "must be direct: with external etcd, kubeadm-certs would have to hold the etcd client files, which \
+             Muster does not manage";
         faults.add(&format!("{field}.certificates"), problem);
     }
     let mut seen = std::collections::BTreeSet::new();
     for text in &pool.taints {
         // The API server rejects a Node with two taints that have the same key and effect.
-        let twice = || format!("{text:?} has the key and the effect of an earlier taint: take one of them out");
+        let twice = || format!("{text:?} has the same key and effect as an earlier taint: remove one of them");
         let taint = text.parse::<Taint>().map_err(|error| error.to_string());
         let once = taint.and_then(|taint| seen.insert((taint.key, taint.effect)).then_some(()).ok_or_else(twice));
         faults.check(&format!("{field}.taints"), once);

@@ -57,7 +57,7 @@ pub enum ConfigError {
     #[error("node name {0:?} is not a lower-case DNS name")]
     NodeName(String),
     /// A subnet field is not a comma-separated list of CIDRs.
-    #[error("{field} {value:?} is not a network such as 10.244.0.0/16, or two of them with a comma between")]
+    #[error("{field} {value:?} is not a CIDR such as 10.244.0.0/16, or two comma-separated CIDRs")]
     Subnet {
         /// The field's name.
         field: &'static str,
@@ -87,14 +87,15 @@ pub enum ConfigError {
     /// A token lacks the `authentication` usage or a group. kubeadm would fill empty lists with
     /// both usages and its default group, which can read `kubeadm-certs`.
     #[error(
-        "bootstrap token {id} needs the usage authentication and a group; kubeadm init would add its default group"
+        "bootstrap token {id} needs the authentication usage and a group; otherwise kubeadm init adds its default \
+         group"
     )]
     TokenRights {
         /// The token's id.
         id: String,
     },
     /// Token discovery has no CA pin, so the node would trust any server at the endpoint.
-    #[error("discovery by token without a CA pin is refused unless unsafeSkipCAVerification is written out")]
+    #[error("token discovery requires a CA pin unless unsafeSkipCAVerification is set")]
     Unpinned,
     /// A flag is repeated, but the target API version allows only one value per flag.
     #[error("{path}: {name:?} is given more than once, which {api} cannot express")]

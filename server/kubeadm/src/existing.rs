@@ -117,15 +117,17 @@ impl Survey {
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
         let system = systems::foreign(self);
-        let lost = || (String::new(), format!("; if it was only deleted, {UPLOAD} on a control plane makes it again"));
+        let lost = || (String::new(), format!("; if it was deleted, recreate it with {UPLOAD} on a control plane"));
         let (looks, instead) =
             system.map_or_else(lost, |(name, instead)| (format!(" It looks like {name}."), format!("; {instead}")));
         match self.configuration {
             Seen::Absent => Some(format!(
-                "ConfigMap kubeadm-config does not exist in kube-system there, so kubeadm did not make this cluster.{looks} `kubeadm join` reads that ConfigMap first: Muster can add no machine{instead}"
+                "ConfigMap kubeadm-config does not exist in kube-system, so kubeadm did not create this \
+                 cluster.{looks} `kubeadm join` needs that ConfigMap, so Muster can't add machines{instead}"
             )),
             Seen::Hidden if system.is_some() => Some(format!(
-                "its user can't read ConfigMap kubeadm-config, and the cluster seems not to be made by kubeadm.{looks} Muster can add no machine to such a cluster{instead}"
+                "the kubeconfig's user can't read ConfigMap kubeadm-config, and the cluster does not seem to use \
+                 kubeadm.{looks} Muster can't add machines to such a cluster{instead}"
             )),
             Seen::Hidden | Seen::There(_) => None,
         }
@@ -168,7 +170,8 @@ impl Survey {
     pub fn verdict(&self, has_pki: bool) -> Verdict {
         let mut verdict = Verdict::default();
         let Some(configuration) = self.configuration.there() else {
-            let note = "the kubeconfig's user can't read ConfigMap kubeadm-config: nothing was compared with it";
+            let note =
+                "the kubeconfig's user can't read ConfigMap kubeadm-config, so the compatibility checks were skipped";
             verdict.notes.push(note.to_owned());
             return verdict;
         };
@@ -182,7 +185,8 @@ impl Survey {
         for one in one_node::find(&fields, &self.known(configuration)) {
             match one.path.strip_prefix("cluster.") {
                 Some(path) if one.is_sure => verdict.workers_only.push(format!(
-                    "{path} in kubeadm-config differs from node to node, and a new control plane would get another one's value: take it out there"
+                    "{path} in kubeadm-config differs from node to node, and a new control plane would get another \
+                     node's value: remove it from kubeadm-config"
                 )),
                 Some(path) => verdict.notes.push(format!("{path} in kubeadm-config: {}", one.reason)),
                 None => verdict.notes.push(format!("{} in kubelet-config: {}", one.path, one.reason)),
@@ -206,39 +210,51 @@ impl Survey {
         let both = brought.zip(pins_of_pem(self.front_proxy_ca.as_bytes()).ok());
         let is_other_proxy = both.is_some_and(|(brought, running)| !brought.iter().any(|pin| running.contains(pin)));
         let name = is_other_signer.then_some("sa.key").or(is_other_proxy.then_some(FRONT_PROXY_CA))?;
-        Some(format!("its API servers run with another {name} than was brought in: copy the PKI of a control plane"))
+        Some(format!(
+            "the imported {name} differs from the one that the API servers use: copy the PKI from a control plane"
+        ))
     }
 
     /// Adds a note for each cluster problem that prevents workers from joining or working.
     fn for_all_machines(&self, configuration: &ClusterConfiguration, notes: &mut Vec<String>) {
         if self.kubelet == Seen::Absent {
-            notes.push("ConfigMap kubelet-config does not exist, and no machine joins without it: `kubeadm init phase upload-config kubelet --config FILE` on a control plane makes it".to_owned());
+            notes.push(
+                "ConfigMap kubelet-config does not exist, so machines can't join: create it with `kubeadm init \
+                 phase upload-config kubelet --config FILE` on a control plane"
+                    .to_owned(),
+            );
         }
         let minor = KubernetesVersion::parse(&self.version).map_or(0, |version| version.minor());
         let is_unreadable = |(api, since): &&(&str, u32)| configuration.whole["apiVersion"] == *api && *since <= minor;
         if let Some((api, _)) = OLD_APIS.iter().find(is_unreadable) {
             notes.push(format!(
-                "kubeadm-config is in {api}, which kubeadm 1.{minor} can't read, and no machine joins: convert it with `kubeadm config migrate` of an older kubeadm, then {UPLOAD}"
+                "kubeadm-config uses {api}, which kubeadm 1.{minor} can't read, so machines can't join: convert it \
+                 with an older `kubeadm config migrate`, then run {UPLOAD}"
             ));
         }
         if let Some(local) = discovery::endpoint_of(&self.proxy_kubeconfig)
             && one_node::is_every_nodes(one_node::host(&local))
         {
             notes.push(format!(
-                "kube-proxy looks for the API at {local}, on each node itself: a new worker has no Services until a load balancer listens there, or ConfigMap kube-proxy names the endpoint (docs/kubespray.md)"
+                "kube-proxy looks for the API at the node-local address {local}: a new worker can't reach Services \
+                 until a load balancer listens there, or ConfigMap kube-proxy names the endpoint \
+                 (docs/kubespray.md)"
             ));
         }
         let Some(endpoint) = self.endpoint() else { return };
         if let Some(published) = self.published_endpoint().filter(|published| *published != endpoint) {
             notes.push(format!(
-                "cluster-info names {published}, and kubeadm-config {}: machines that discover by token go to the first; `kubectl -n kube-public edit configmap cluster-info` changes it",
+                "cluster-info names {published}, but kubeadm-config names {}: token discovery uses the former; \
+                 change it with `kubectl -n kube-public edit configmap cluster-info`",
                 word(&endpoint)
             ));
         }
         let host = one_node::host(&endpoint);
         if self.control_planes.iter().flatten().any(|node| marks(node).any(|mark| mark == host)) {
             let host = word(host);
-            notes.push(format!("the endpoint {host} is one control plane: new machines reach the API only through it"));
+            notes.push(format!(
+                "the endpoint {host} is a single control plane: new machines reach the API only through it"
+            ));
         }
     }
 

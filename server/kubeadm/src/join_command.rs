@@ -65,7 +65,7 @@ pub struct Https<'a> {
 /// The error returned when token discovery has no CA pin and verification was not explicitly
 /// disabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a join line without a CA pin would trust anyone at the endpoint")]
+#[error("a join command without a CA pin would trust any server at the endpoint")]
 pub struct NoPins;
 
 impl JoinCommand<'_> {

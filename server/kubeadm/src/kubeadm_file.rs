@@ -29,20 +29,22 @@ pub enum KubeadmFileError {
     /// The document with this 1-based number is not YAML with a `kind`. The offending text is
     /// omitted, because it may contain a token.
     #[error(
-        "document {0} of it can't be read as YAML with a `kind`: look for tabs, a key that stands twice, a missing `---`, and lines of a shell or a template"
+        "document {0} is not valid YAML with a `kind`: check for tabs, duplicate keys, a missing `---`, and shell \
+         or template syntax"
     )]
     Yaml(usize),
     /// The file has no `ClusterConfiguration`, which holds the version and the endpoint.
     #[error(
-        "it has no ClusterConfiguration; a cluster's own is printed by: kubectl -n kube-system get configmap kubeadm-config -o jsonpath='{{.data.ClusterConfiguration}}'"
+        "the file has no ClusterConfiguration; print that of an existing cluster with: kubectl -n kube-system get \
+         configmap kubeadm-config -o jsonpath='{{.data.ClusterConfiguration}}'"
     )]
     NoCluster,
     /// `kubernetesVersion` is not set. kubeadm would use its own default, which Muster can't
     /// determine.
-    #[error("its ClusterConfiguration names no version: add kubernetesVersion, the one that the cluster is to have")]
+    #[error("the ClusterConfiguration has no version: add kubernetesVersion with the desired version")]
     NoVersion,
     /// `kubernetesVersion` is invalid. The version determines which fields exist.
-    #[error("kubernetesVersion: {0}; write the one that the cluster is to have")]
+    #[error("kubernetesVersion: {0}; set it to the desired version")]
     Version(#[from] VersionError),
 }
 
@@ -85,7 +87,7 @@ pub fn read(text: &str) -> Result<FromKubeadm, KubeadmFileError> {
             "KubeletConfiguration" => &mut fields.kubelet,
             "KubeProxyConfiguration" => &mut fields.proxy,
             _ => {
-                left_out.push(format!("{kind}: has no place in a cluster file"));
+                left_out.push(format!("{kind}: not supported in a cluster file"));
                 continue;
             }
         };
@@ -164,7 +166,7 @@ fn pools(fields: &mut KubeadmFields, left_out: &mut Vec<String>) -> Vec<Pool> {
     let name = name.and_then(|name| {
         // kubeadm also converts the name to lower case.
         let name = NodeName::parse(&name.to_ascii_lowercase());
-        name.map_err(|_| left_out.push("init.nodeRegistration.name: it is no DNS name".to_owned())).ok()
+        name.map_err(|_| left_out.push("init.nodeRegistration.name: it is not a DNS name".to_owned())).ok()
     });
     let address = take(&mut fields.init, "/localAPIEndpoint/advertiseAddress");
     let address = address.filter(|address| !one_node::is_every_nodes(address)).unwrap_or_default();

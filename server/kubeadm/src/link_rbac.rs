@@ -58,7 +58,8 @@ pub enum Subject {
 /// The error returned when a subject is malformed or can't be used in the admission policy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} is no user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME of letters, digits and any of . : @ / _ -, and none of the system's"
+    "{0:?} must be user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME; names may contain letters, digits and . \
+     : @ / _ - and must not start with system:"
 )]
 pub struct SubjectError(String);
 

@@ -33,7 +33,10 @@ impl Objects {
         for (name, text) in files {
             bytes += text.len();
             if bytes > FILES_BYTES_MAX {
-                return Err(format!("with {name} the files have more than {} MiB: {ADVICE}", FILES_BYTES_MAX >> 20));
+                return Err(format!(
+                    "with {name} the manifests total more than {} MiB: {ADVICE}",
+                    FILES_BYTES_MAX >> 20
+                ));
             }
             objects.extend(read_file(text).map_err(|problem| format!("{name}: {problem}"))?);
         }
@@ -52,7 +55,11 @@ impl Objects {
     /// Returns a message if the JSON or the compressed data exceeds its size limit.
     pub fn pack(&self) -> Result<Zeroizing<Vec<u8>>, String> {
         let too_large = |form: &str, bytes: usize, max: usize| {
-            format!("{form} they have {} KiB, and the limit is {} KiB: {ADVICE}", bytes.div_ceil(1024), max / 1024)
+            format!(
+                "the manifests take {} KiB {form}, but the limit is {} KiB: {ADVICE}",
+                bytes.div_ceil(1024),
+                max / 1024
+            )
         };
         let text = Zeroizing::new(json!(self.0).to_string());
         if text.len() > JSON_BYTES_MAX {
@@ -118,7 +125,7 @@ fn read_file(text: &str) -> Result<Vec<Value>, String> {
         }
         // The API server would quote a non-string value in its error.
         if secret_values(object).any(|value| !value.is_string() && !value.is_null()) {
-            return Err(format!("object {number} is a Secret with a value that is no text: put it in quotes"));
+            return Err(format!("object {number} is a Secret with a non-string value: put it in quotes"));
         }
     }
     Ok(objects)
@@ -161,7 +168,7 @@ mod tests {
     fn errors_name_file_and_position_without_quoting_content() {
         for (text, why) in [
             (SECRET.replace("hunter2 }", "[hunter2 }"), "cni.yaml: it can't be read as YAML at line 4"),
-            (SECRET.replace("hunter2", "[hunter2]"), "cni.yaml: object 1 is a Secret with a value that is no text"),
+            (SECRET.replace("hunter2", "[hunter2]"), "cni.yaml: object 1 is a Secret with a non-string value"),
             (format!("{SECRET}---\nhunter2"), "cni.yaml: object 2 has no apiVersion"),
             (SECRET.replace("name:", "generateName:"), "cni.yaml: object 1 has no metadata.name"),
             ("# hunter2\n".to_owned(), "cni.yaml: it holds no Kubernetes object"),
@@ -187,7 +194,7 @@ mod tests {
         assert!(text.len() > 1_400_000 && read(&text).unwrap().pack().is_ok());
         assert!(read(&"#".repeat(FILES_BYTES_MAX + 1)).err().unwrap().contains("more than 3 MiB"));
         let secret = json!({ "kind": "Secret", "data": { "key": "a".repeat(JSON_BYTES_MAX) } });
-        assert!(Objects(vec![secret]).pack().err().unwrap().contains("as JSON they have"));
+        assert!(Objects(vec![secret]).pack().err().unwrap().contains("KiB as JSON"));
         let mut noise = vec![0; SECRET_BYTES_MAX + 1];
         aws_lc_rs::rand::fill(&mut noise).unwrap();
         let refused = Objects(vec![STANDARD.encode(noise).into()]).pack().err().unwrap();

@@ -130,13 +130,13 @@ pub(crate) struct OneNodes {
     pub(crate) is_sure: bool,
 }
 
-const AN_ADDRESS: &str = "it differs from node to node, and kubeadm gives this value to all of them: leave it out, \
-    or write 0.0.0.0, :: or 127.0.0.1 (a node's own address goes to spec.pools[].nodes[].address)";
-const OWN: &str = "it differs from node to node, and kubeadm gives this value to all of them: leave it out";
+const AN_ADDRESS: &str = "it differs from node to node, but kubeadm applies this value to all nodes: leave it out, or write 0.0.0.0, :: \
+     or 127.0.0.1 (set a node's own address in spec.pools[].nodes[].address)";
+const OWN: &str = "it differs from node to node, but kubeadm applies this value to all nodes: leave it out";
 const A_LABEL: &str = "the label kubernetes.io/hostname differs from node to node: leave it out";
-const ENDPOINTS: &str = "it is the endpoint's address, and every API server announces it: leave it out, unless \
-    that is a virtual address or a load balancer's";
-const MENTIONED: &str = "it has one node's name or address in it, and kubeadm gives this value to all nodes";
+const ENDPOINTS: &str = "it is the endpoint's address, and every API server would advertise it: leave it out, unless that is a virtual \
+     address or a load balancer's";
+const MENTIONED: &str = "it contains one node's name or address, but kubeadm applies this value to all nodes";
 
 /// Returns all node-specific values in `fields`.
 pub(crate) fn find(fields: &KubeadmFields, known: &Known) -> Vec<OneNodes> {

@@ -24,16 +24,16 @@ pub enum PinError {
         command: &'static str,
     },
     /// The kubeconfig contains no inline CA data.
-    #[error("this kubeconfig names its authority by a path, or not at all; give that file (certificate-authority)")]
+    #[error("this kubeconfig has no inline CA data; give the CA file (certificate-authority) instead")]
     KubeconfigWithoutAuthority,
     /// The certificate is in binary DER format.
-    #[error("no PEM text but binary DER; convert it with: openssl x509 -inform der -in FILE")]
+    #[error("this is binary DER, not PEM; convert it with: openssl x509 -inform der -in FILE")]
     Der,
     /// The PEM encoding is malformed.
-    #[error("broken PEM text: {0}")]
+    #[error("invalid PEM: {0}")]
     Pem(String),
     /// A `CERTIFICATE` block does not contain a valid certificate.
-    #[error("certificate {position} is broken: {reason}")]
+    #[error("certificate {position} is invalid: {reason}")]
     Certificate {
         /// The 1-based position of the certificate in the file.
         position: usize,
@@ -45,7 +45,7 @@ pub enum PinError {
 /// PEM block types that contain certificates in a format that kubeadm can't read (RFC 7468;
 /// `openssl x509 -trustout`).
 const OTHER_FORMS: [(&str, &str, &str); 3] = [
-    ("TRUSTED CERTIFICATE", "OpenSSL's own form of a certificate", "openssl x509 -in FILE"),
+    ("TRUSTED CERTIFICATE", "an OpenSSL trusted certificate", "openssl x509 -in FILE"),
     ("PKCS7", "a PKCS #7 bundle", "openssl pkcs7 -print_certs -in FILE"),
     ("CMS", "a CMS bundle", "openssl pkcs7 -print_certs -in FILE"),
 ];
@@ -131,7 +131,7 @@ fn pin_of_certificate(der: &[u8], position: usize) -> Result<Pin, PinError> {
     let broken = |reason: String| PinError::Certificate { position, reason };
     let (rest, certificate) = X509Certificate::from_der(der).map_err(|error| broken(error.to_string()))?;
     if !rest.is_empty() {
-        return Err(broken(format!("{} bytes follow it", rest.len())));
+        return Err(broken(format!("{} trailing bytes", rest.len())));
     }
     Ok(Pin::of_spki(certificate.public_key().raw))
 }

@@ -11,8 +11,8 @@ use regex::{Regex, RegexBuilder};
 use serde_json::Value;
 
 /// The message for each secret found. It never includes the value.
-pub const PROBLEM: &str = "this looks like a secret, and a cluster file is stored in the clear and shown to every operator: take it out; \
-    put it into a file on the machines and name that (a flag that takes a file, with extraVolumes; or patches.directory)";
+pub const PROBLEM: &str = "this looks like a secret, but a cluster file is stored unencrypted and visible to every user: move it to a \
+     file on the machines and reference that (a file flag with extraVolumes, or patches.directory)";
 
 /// Suffixes of field names that hold secrets, ignoring case and punctuation. `token-auth-file` and
 /// `tokenTTL` do not match.
@@ -60,7 +60,7 @@ static HARMLESS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 fn any_of(patterns: &[&str]) -> Regex {
-    RegexBuilder::new(&patterns.join("|")).unicode(false).build().expect("constants, and a test uses them")
+    RegexBuilder::new(&patterns.join("|")).unicode(false).build().expect("the patterns are valid constants")
 }
 
 /// Returns one validation error for each secret in the spec.

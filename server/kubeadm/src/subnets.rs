@@ -193,17 +193,18 @@ fn problem_of_pods(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String
         None => usual,
         Some(value) => match value.parse() {
             Ok(node) => node,
-            Err(_) => return Some(format!("{flag} in {place} is {value:?}, which is no length of a prefix")),
+            Err(_) => return Some(format!("{flag} in {place} is {value:?}, which is not a prefix length")),
         },
     };
     if prefix > node {
         return Some(format!(
-            "{text} is smaller than one node's part of it, /{node}: write a larger one, or set {flag} in {place}"
+            "{text} is smaller than one node CIDR (/{node}): use a larger subnet, or set {flag} in {place}"
         ));
     }
     (node - prefix > NODE_BITS_MAX).then(|| {
         format!(
-            "{text} is too large for nodes' parts of /{node}: at most {NODE_BITS_MAX} bits may lie between; write /{} or set {flag} in {place}",
+            "{text} is too large for /{node} node CIDRs: the prefix lengths may differ by at most {NODE_BITS_MAX}; \
+             write /{} or set {flag} in {place}",
             node - NODE_BITS_MAX
         )
     })
@@ -235,8 +236,8 @@ mod tests {
             assert_eq!(said(json!({ "podSubnet": good }), json!({})), "", "{good}");
         }
         for (bad, why) in [
-            ("10.244.7.0/25", "smaller than one node's part"),
-            ("fd00:10:244::/80", "smaller than one node's part"),
+            ("10.244.7.0/25", "smaller than one node CIDR"),
+            ("fd00:10:244::/80", "smaller than one node CIDR"),
             ("fd00:10::/40", "write /48"),
             ("10.244.7.0/27", "50 addresses"),
             ("10.244.0.0/16,fd00:10::/40", "write /48"),
@@ -272,7 +273,7 @@ mod tests {
         assert!(
             said(good.clone(), networking("10.1.0.0/30")).starts_with("spec.kubeadm.cluster.networking.podSubnet: ")
         );
-        assert!(said(good, networking("10.1.0.0")).contains("is no subnet"));
+        assert!(said(good, networking("10.1.0.0")).contains("is not a subnet"));
         let spec = ClusterSpec::from_json(r#"{"name":"p","kubernetes":{"serviceSubnet":"fd00::/108"}}"#).unwrap();
         assert_eq!((of_services(&spec), of_services(&ClusterSpec::default())), ("fd00::/108", DEFAULT_OF_SERVICES));
     }

@@ -56,7 +56,7 @@ pub struct TokenSecret {
 
 /// The error returned when a token has groups but lacks the `authentication` usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("groups are of use only to a token with usage authentication")]
+#[error("a token with groups must have the authentication usage")]
 pub struct GroupsWithoutAuthentication;
 
 impl TokenSecret {

@@ -32,7 +32,9 @@ pub struct KubernetesVersion {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionError {
     /// The version string is malformed.
-    #[error("{0:?} is no Kubernetes version (expected the form v1.{NEWEST_MINOR}.2, or v1.{NEWEST_MINOR}.2+vendor.1)")]
+    #[error(
+        "{0:?} is not a Kubernetes version (expected the form v1.{NEWEST_MINOR}.2, or v1.{NEWEST_MINOR}.2+vendor.1)"
+    )]
     Form(String),
     /// The version is older than the oldest supported one.
     #[error("Kubernetes {0} is not supported; the oldest supported version is 1.{OLDEST_MINOR}")]
@@ -43,7 +45,7 @@ pub enum VersionError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VersionWarning {
     /// Muster was not tested with this minor version.
-    #[error("Muster was not tried with Kubernetes 1.{}: it may work (docs/lab.md has the versions on which it was seen to)", .0.minor)]
+    #[error("Muster was not tested with Kubernetes 1.{}: it may work (docs/lab.md lists the tested versions)", .0.minor)]
     Untried(KubernetesVersion),
     /// kubeadm is older than the cluster. kubeadm itself also only warns about this.
     #[error("kubeadm {kubeadm} is older than the cluster's {control_plane}")]
@@ -77,7 +79,8 @@ pub enum SkewError {
     },
     /// The cluster version is too old for this kubeadm to create or join.
     #[error(
-        "kubeadm {kubeadm} cannot work with the cluster's {control_plane}: it reaches back {CLUSTER_SKEW} minor version"
+        "kubeadm {kubeadm} cannot work with the cluster's {control_plane}: the cluster may be at most \
+         {CLUSTER_SKEW} minor version older"
     )]
     ClusterTooOld {
         /// The machine's kubeadm version.

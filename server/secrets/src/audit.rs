@@ -90,19 +90,19 @@ pub enum AuditError {
     #[error(transparent)]
     Io(#[from] io::Error),
     /// A line is not an audit record, or is too long.
-    #[error("line {0} is no record of an audit log")]
+    #[error("line {0} is not an audit record")]
     Unreadable(u64),
     /// A line breaks the hash chain.
     #[error("line {0} does not follow from the one before it: a line was changed, removed, added or moved there")]
     Broken(u64),
     /// The export is truncated: the signed final line is missing.
-    #[error("it ends without the line that a voter has signed: it was cut off")]
+    #[error("the export is truncated: the signed final line is missing")]
     Cut,
     /// There is data after the signed line.
-    #[error("line {0} comes after the one that a voter has signed")]
+    #[error("line {0} comes after the signed final line")]
     Trailing(u64),
     /// The signed line belongs to a different log.
-    #[error("the line that a voter has signed is for {last} records, and there are {found}, or others")]
+    #[error("the signed line does not match the records: it covers {last}, and there are {found}")]
     OtherHead {
         /// The number of records that the signature covers.
         last: u64,
@@ -111,7 +111,8 @@ pub enum AuditError {
     },
     /// The signature is not from a voter of the expected fleet.
     #[error(
-        "the last line was not signed by a voter of that fleet: {0}; if the fleet has exchanged its root since, give the pin of that time with --ca"
+        "the last line was not signed by a voter of that fleet: {0}; if the root CA was rotated since, pass the \
+         old pin with --ca"
     )]
     Signature(#[from] VerifyError),
 }

@@ -185,7 +185,7 @@ async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
     let why = until(|| group.why(wrong)).await;
     let id = wrong as u64 + 1;
     assert!(
-        why.contains(&format!("server {id}'s state is not the one"))
+        why.contains(&format!("server {id}'s state has diverged"))
             && why.contains(&format!("muster server remove {id}")),
         "{why}"
     );
@@ -231,7 +231,7 @@ async fn all_voters_stop_when_no_majority_agrees() {
     group.write(2, 1).await;
     for server in 0..3 {
         let why = until(|| group.why(server)).await;
-        assert!(why.contains("no majority has the same one"), "{why}");
+        assert!(why.contains("no majority agrees"), "{why}");
     }
     group.end().await;
 }

@@ -166,7 +166,7 @@ mod tests {
             .collect();
         let rows: BTreeSet<String> = TABLE.iter().map(|(row, _)| (*row).to_owned()).collect();
         assert_eq!(rpcs, rows);
-        assert_eq!(rows.len(), TABLE.len(), "a row stands twice");
+        assert_eq!(rows.len(), TABLE.len(), "duplicate row");
     }
 
     #[test]
@@ -174,7 +174,7 @@ mod tests {
         for (_, calls) in ROLES {
             for call in *calls {
                 let path = format!("/muster.admin.v1.AdminService/{call}");
-                assert!(allows(Listener::Operators, &path), "{call} is no call");
+                assert!(allows(Listener::Operators, &path), "{call} is not an RPC");
             }
         }
         let role = |call: &str| role_for(&format!("/muster.admin.v1.AdminService/{call}"));

@@ -57,5 +57,5 @@ pub fn address<T>(request: &Request<T>) -> Option<IpAddr> {
 fn peer<T>(request: &Request<T>, role: Role) -> Result<&Peer, Status> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.as_deref());
     peer.filter(|peer| peer.spiffe.role() == role)
-        .ok_or_else(|| Status::unauthenticated("this call needs a certificate of another role"))
+        .ok_or_else(|| Status::unauthenticated("this call requires a client certificate with a different role"))
 }

@@ -149,7 +149,7 @@ async fn end<A>(
     let last = match ended {
         Ok(last) => Ok(last),
         Err(End::Refused(refused)) => {
-            tracing::info!(reason = refused.reason().as_str_name(), from, "an enrolment was refused");
+            tracing::info!(reason = refused.reason().as_str_name(), from, "enrolment refused");
             count(refused.reason());
             Ok(refuse(refused))
         }
@@ -204,7 +204,7 @@ async fn until_news<A>(
         () = answers.closed() => Err(End::Gone),
         () = server.stopping.cancelled() => Err(End::Broken(Status::unavailable("the server is stopping"))),
         changed = timeout_at(closing, changed) => match changed {
-            Err(_) => Err(End::Refused(refused(Reason::Unavailable, "still pending; come again".into(), true))),
+            Err(_) => Err(End::Refused(refused(Reason::Unavailable, "still pending approval; reconnect to keep waiting".into(), true))),
             Ok(changed) => changed.map_err(|_stopped| End::Gone),
         },
     }
@@ -224,9 +224,11 @@ async fn prove<A>(
     };
     if !PROTOCOLS.contains(&protocol) {
         let (oldest, newest) = PROTOCOLS.into_inner();
-        let next = if protocol > newest { "upgrade the servers first" } else { "install a newer program there" };
-        let message =
-            format!("this server speaks enrolment protocols {oldest} to {newest}, the other end {protocol}: {next}");
+        let next = if protocol > newest { "upgrade the servers first" } else { "install a newer binary on the client" };
+        let message = format!(
+            "this server supports enrolment protocols {oldest} to {newest}, but the client uses {protocol}: \
+                 {next}"
+        );
         return Err(End::Refused(refused(Reason::BadStatement, message, false)));
     }
     server.require_voter().map_err(SignError::from)?;
@@ -260,14 +262,19 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
             state.node_of_key(&key).filter(|node| node.is_returning() && node.identity.key == key)
         };
         let Some(node) = state.nodes.get(id).or_else(worker) else {
-            let text = "this entry of the queue is gone: an operator removed it, or the machine goes on as another node; asking again";
+            let text = "the approval request no longer exists: a user removed it, or the machine continues as another \
+                 node; retrying";
             return Err(End::Refused(refused(Reason::Unavailable, text.into(), true)));
         };
         let refusal = match (&node.locked, &node.standing) {
             (Some(reason), _) => Refusal::Locked(reason.clone()),
             (None, Standing::Denied(reason)) => Refusal::Denied(reason.clone()),
             (None, Standing::Pending { .. }) if node.probed_ms.is_some() => {
-                return Err(End::Refused(refused(Reason::Probe, "come again at once to keep the place in the queue".into(), true)));
+                return Err(End::Refused(refused(
+                    Reason::Probe,
+                    "reconnect immediately to stay in the approval queue".into(),
+                    true,
+                )));
             }
             (None, Standing::Pending { .. }) => return Ok(None),
             (None, Standing::Admitted(_)) => return Ok(Some(node.id.clone())),

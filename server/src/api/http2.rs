@@ -45,7 +45,7 @@ pub async fn serve(
                 }
             };
             if let Err(err) = ended {
-                tracing::debug!(%err, "a connection has failed");
+                tracing::debug!(%err, "connection failed");
             }
         });
     }

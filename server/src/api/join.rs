@@ -83,7 +83,7 @@ impl JoinService for Join {
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
             first = timeout(HELLO_WITHIN, from_agent.message()) => {
-                first.map_err(|_| Status::deadline_exceeded("the first message must be Hello, at once"))??
+                first.map_err(|_| Status::deadline_exceeded("timed out waiting for Hello"))??
             }
         };
         let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
@@ -97,7 +97,7 @@ impl JoinService for Join {
         // Run in a separate task, because this future is cancelled when the client disconnects.
         // Once a connection is recorded, its end must be recorded too.
         tokio::spawn(stream::run(Box::new(line), Box::new(hello), from_agent, began));
-        begun.await.map_err(|_| Status::internal("the stream ended before it began"))??;
+        begun.await.map_err(|_| Status::internal("the stream ended during setup"))??;
         Ok(Response::new(Box::pin(response)))
     }
 

@@ -199,7 +199,7 @@ async fn accept_loop(
             },
         };
         let Some(arrival) = arriving.take(remote.ip()) else {
-            tracing::debug!(%remote, "refused a connection: too many arrive at the same time");
+            tracing::debug!(%remote, "refused a connection: too many pending handshakes");
             continue;
         };
         let (acceptor, accepted) = (acceptor.clone(), accepted.clone());
@@ -261,7 +261,7 @@ impl Acceptor {
             Some(chain) => Some(Peer::of_certificates(chain).ok()?),
         };
         let Some(place) = self.places.take(remote.ip()) else {
-            tracing::debug!(%remote, "refused a connection: the limit of connections is reached");
+            tracing::debug!(%remote, "refused a connection: connection limit reached");
             return None;
         };
         let of_node = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
@@ -291,7 +291,8 @@ impl Acceptor {
             Ok(Ok(stream)) => Some(stream),
             Ok(Err(err)) => {
                 if is_about_dates(&err) && self.dates.is_due(Instant::now()) {
-                    tracing::warn!(%remote, "a machine does not take this server's certificate for its dates: is its clock right?");
+                    tracing::warn!(%remote, "a client rejected this server's certificate as expired or not yet valid: check the \
+                         client's clock");
                 }
                 failed(remote, &err);
                 None
@@ -320,7 +321,7 @@ async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<Box<StartHand
             None
         }
         Err(_) => {
-            tracing::debug!(%remote, "a connection did not say what it wants");
+            tracing::debug!(%remote, "timed out waiting for the ClientHello");
             None
         }
     }

@@ -143,7 +143,7 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let connection = request.extensions().get::<Connection>();
     let Some((connection, peer)) = connection.and_then(|connection| Some((connection, connection.peer.as_ref()?)))
     else {
-        return Some(Status::unauthenticated("this call needs an operator's certificate"));
+        return Some(Status::unauthenticated("this call requires a user certificate"));
     };
     let (name, key) = (peer.spiffe.id(), Digest(*peer.spki_fingerprint.as_bytes()));
     match server.ledger.read(|state| state.role_of_operator(name, &key)) {
@@ -159,13 +159,13 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
             None
         }
         Some(_) => {
-            let why = format!("operator {name} may not do this; `muster operator list` shows who may");
+            let why = format!("user {name} may not do this; `muster operator list` shows each user's role");
             Some(Status::permission_denied(why))
         }
         None => {
             let why = format!(
-                "operator {name} with key {key} may not command this fleet: it was revoked, or never added. An administrator adds operators, \
-                 and root on a voter's host is one: `muster operator add`"
+                "user {name} with key {key} has no access to this fleet: it was revoked, or never added. An \
+                 administrator, or root on a voter's host, can run `muster operator add`"
             );
             Some(Status::permission_denied(why))
         }
@@ -185,7 +185,7 @@ pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
 
 /// Returns an error status if `listener` does not serve the requested RPC.
 fn check_access(listener: Listener, request: &Request) -> Option<Status> {
-    let why = "not served on this port: operators call 9445, unless the servers' settings say otherwise";
+    let why = "not served on this port: the admin API is on port 9445 by default";
     (!allows(listener, request.uri().path())).then(|| Status::permission_denied(why))
 }
 

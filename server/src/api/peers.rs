@@ -93,7 +93,7 @@ where
         .serve_with_incoming_shutdown(service, incoming, shutdown.cancelled_owned());
     Ok(async move {
         if let Err(err) = served.await {
-            tracing::error!(err = %err, "the peers' listener ended");
+            tracing::error!(err = %err, "the peer listener failed");
         }
     })
 }

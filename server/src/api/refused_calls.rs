@@ -51,7 +51,7 @@ impl RefusedCalls {
                 let reason: String = status.message().chars().take(REASON_MAX).collect();
                 tracing::warn!(caller = %peer.spiffe, %key, %remote, call, times, reason, "a call was refused");
             }
-            Some(Line::Others(times)) => tracing::warn!(times, "more callers were refused than the log names"),
+            Some(Line::Others(times)) => tracing::warn!(times, "too many refused callers to log individually"),
             None => {}
         }
     }

@@ -29,7 +29,7 @@ pub fn of_operation(error: OperationError) -> Status {
             // The error chain may contain paths and library details, so it is logged but not
             // returned.
             tracing::error!(err = %format!("{error:#}"), "an operation failed");
-            with_reason(Code::Internal, "the server could not do this; its log says why".into(), "Internal")
+            with_reason(Code::Internal, "internal server error; see the server's log".into(), "Internal")
         }
     }
 }
@@ -72,7 +72,7 @@ pub fn of_read(error: &ReadError) -> Status {
 
 /// Returns the status for calls that arrive before this server is ready.
 pub fn no_leader_yet() -> Status {
-    let message = "this server has only started and hears no leader yet: a majority of the voters must be up";
+    let message = "this server has just started and has no Raft leader yet: a quorum of voters must be up";
     with_reason(Code::Unavailable, message.into(), "NoLeader")
 }
 

@@ -57,7 +57,7 @@ impl Own {
         if let Err(err) = marker.write(&path) {
             // The marker only guards against a mistake, so failing to write it does not stop the
             // server.
-            tracing::warn!(path = %path.display(), err = %err, "the marker of this host was not written");
+            tracing::warn!(path = %path.display(), err = %err, "failed to write this host's marker file");
         }
         let identity = Mutex::new(identity);
         Ok(Self(Arc::new(Inner { config: config.clone(), identity, key, cell: Arc::new(cell) })))
@@ -163,7 +163,7 @@ impl Own {
                     Ok(()) => tracing::info!("this server has a new certificate"),
                     Err(err) => tracing::error!(
                         err = %format!("{err:#}"), is_over,
-                        "no other server has given this one a new certificate yet; trying on"
+                        "failed to get a new certificate from another server; retrying"
                     ),
                 }
             }
@@ -192,7 +192,7 @@ impl Own {
         let known = self.membership()?.servers;
         let mut last = anyhow!("no other server is known");
         for url in known.values().flat_map(|server| &server.enrolment_urls) {
-            let url: Uri = url.parse().with_context(|| format!("{url} of another server"))?;
+            let url: Uri = url.parse().with_context(|| format!("invalid server URL {url}"))?;
             match timeout(ANSWER_WITHIN, applicant.ask(&url, &mut |_| {})).await {
                 Ok(Ok(renewed)) => {
                     let Membership { root, intermediates, chain, .. } = renewed;
@@ -219,13 +219,13 @@ impl Own {
     /// Fails if the server is not a member, which [`Own::of_member`] rules out.
     pub(super) fn membership(&self) -> anyhow::Result<Membership> {
         let identity = self.0.identity.lock();
-        identity.membership().cloned().context("this server is no member of a fleet")
+        identity.membership().cloned().context("this server is not a member of a fleet")
     }
 
     /// Applies `change` to the stored membership, and writes it if it differs.
     fn change(&self, change: impl FnOnce(&mut Membership)) -> anyhow::Result<()> {
         let mut identity = self.0.identity.lock();
-        let before = identity.membership().context("this server is no member of a fleet")?;
+        let before = identity.membership().context("this server is not a member of a fleet")?;
         let mut after = before.clone();
         change(&mut after);
         if after != *before {

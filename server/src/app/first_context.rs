@@ -43,7 +43,7 @@ impl<'a> FirstContext<'a> {
     /// Fails if the context name is taken or a file cannot be written.
     pub fn write(&self, config: &Path, name: &str) -> anyhow::Result<()> {
         let server = self.server;
-        let folder = config.parent().context("the configuration file has no folder")?;
+        let folder = config.parent().context("the configuration file has no parent directory")?;
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
         // Make the CLI on this host try this server first.
         let mut learned = server.urls().operators;
@@ -65,8 +65,9 @@ impl<'a> FirstContext<'a> {
         let former_pin = former_pin.map(|pin| pin.to_string());
         if write_first_context(config, name, &context, former_pin.as_deref())? == Outcome::NameTaken {
             anyhow::bail!(
-                "{} has a context {name:?} of another fleet, or with other credentials; it was left alone. To command this fleet \
-                 from here, move that file's folder away, or set MUSTER_CONFIG to another path, and start this server again",
+                "{} has a context {name:?} of another fleet, or with other credentials; it was not changed. To \
+                 manage this fleet from here, move that file's directory away or set MUSTER_CONFIG to another path, \
+                 then restart this server",
                 config.display(),
             );
         }
@@ -85,7 +86,7 @@ impl<'a> FirstContext<'a> {
         }
         let command = AddOperator { name, key, role: OperatorRole::Administer, server: Some(id) };
         if let Err(err) = ledger.propose(command).await {
-            tracing::warn!(err = %err, "this host's operator was not added; trying on");
+            tracing::warn!(err = %err, "failed to register this host's user; retrying");
         }
     }
 
@@ -141,7 +142,7 @@ impl<'a> FirstContext<'a> {
         };
         write(certificate, 0o644, certificates_to_pem(&chain).as_bytes())?;
         self.wrote(name, Digest(*Peer::of_certificates(&chain)?.spki_fingerprint.as_bytes()));
-        tracing::info!(certificate = %certificate.display(), "this host's operator has a new certificate");
+        tracing::info!(certificate = %certificate.display(), "this host's user has a new certificate");
         Ok(())
     }
 }

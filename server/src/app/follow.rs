@@ -35,8 +35,8 @@ pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Send
         remember(&server, &own, id);
         if leaving.is_over(&server, id) {
             stop_reason.end(anyhow!(
-                "this server was removed from the fleet. An id is never used again: to use this host, empty its data directory \
-                 and bring it in as a new server with `muster server join`"
+                "this server was removed from the fleet. Ids are never reused: to reuse this host, empty its data \
+                 directory and add it as a new server with `muster server join`"
             ));
             return;
         }
@@ -62,7 +62,7 @@ pub(super) fn take_keys(server: &Server, own: &Own) {
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
     server.follow_authorities();
     if let Err(err) = own.remember_authorities(&server.anchors.get()) {
-        tracing::warn!(err = %format!("{err:#}"), "the fleet's authorities were not written down");
+        tracing::warn!(err = %format!("{err:#}"), "failed to store the fleet's CA certificates");
     }
     let (had, now_ms) = (server.keyring.keys().is_some(), server.ledger.clock_ms());
     match server.keyring.refresh(&fleet, now_ms) {
@@ -77,9 +77,9 @@ pub(super) fn take_keys(server: &Server, own: &Own) {
                 Err(err) => tracing::error!(err = %format!("{err:#}"), "this server's certificate could not be issued"),
             }
         }
-        Ok(false) if had => tracing::warn!("this server holds the fleet's keys no longer"),
+        Ok(false) if had => tracing::warn!("this server no longer holds the fleet's keys"),
         Ok(false) => {}
-        Err(err) => tracing::error!(err = %format!("{err:#}"), "the fleet's keys for this server can't be opened"),
+        Err(err) => tracing::error!(err = %format!("{err:#}"), "failed to decrypt the fleet's keys for this server"),
     }
 }
 
@@ -91,7 +91,7 @@ fn remember(server: &Server, own: &Own, id: u64) {
         return;
     }
     if let Err(err) = own.remember(servers) {
-        tracing::warn!(err = %format!("{err:#}"), "the other servers' addresses were not written down");
+        tracing::warn!(err = %format!("{err:#}"), "failed to store the other servers' addresses");
     }
 }
 

@@ -29,9 +29,9 @@ use crate::{
 
 /// The error with which a superseded process stops. Two processes must never run as the same
 /// server.
-const OVER: &str = "another process runs as this server since, on a copy of this data or with the data of which this is a copy; this one \
-                    stops. Find it with `muster server list`, and keep one of the two: wipe the other's data directory, and bring it \
-                    in as a new server with `muster server join`";
+const OVER: &str = "another process runs as this server with a copy of the same data, so this one is stopping. Find it with \
+     `muster server list` and keep only one: wipe the other's data directory and add it as a new server with \
+     `muster server join`";
 
 /// The Raft log and the peer connections. No peer traffic flows before [`Group::join_peers`].
 pub(super) struct Group {
@@ -145,7 +145,7 @@ impl Group {
         self.consensus
             .initialize(Peer { address: config.server.peer_address() })
             .await
-            .context("founding the group")?;
+            .context("initialising the Raft group")?;
         Ok(())
     }
 }

@@ -128,10 +128,10 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
     });
     let lag = status.last_log_index.unwrap_or_default().saturating_sub(status.applied_index.unwrap_or_default());
     let behind = (lag > LAG_MAX).then(|| format!("the state is {lag} entries behind the log"));
-    let start = (!serves).then(|| "it waits for the other servers, and serves nobody yet".to_owned());
+    let start = (!serves).then(|| "waiting for the other servers; not serving yet".to_owned());
     let silence = silence.map(|silence| {
         let since = silence.as_secs();
-        format!("no majority of the servers has answered for {since} s: nothing can be changed, and what is shown may be old")
+        format!("no quorum for {since} s: nothing can be changed, and reads may be stale")
     });
     vec![
         Check::new("seal", sealed),
@@ -147,7 +147,7 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
 fn certificate(shown: &Peer, now_ms: u64) -> Check {
     let run_out = (now_ms > shown.not_after_ms).then(|| {
         format!(
-            "this server's certificate has run out on {}; it asks the other servers for another",
+            "this server's certificate expired on {}; requesting a new one from the other servers",
             date(shown.not_after_ms)
         )
     });
@@ -212,7 +212,7 @@ mod tests {
     #[test]
     fn readiness_requires_serving_and_quorum() {
         assert_eq!(failed(true, None), [""; 0]);
-        assert_eq!(failed(true, Some(70)), ["majority"], "it leads in its own eyes only");
+        assert_eq!(failed(true, Some(70)), ["majority"], "a leader without a quorum is not ready");
         assert_eq!(failed(false, None), ["start"], "it waits for others");
     }
 

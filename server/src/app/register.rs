@@ -36,10 +36,10 @@ pub(super) async fn run(ledger: Ledger, start: RecordServer, stop_reason: StopRe
         match ledger.propose(start.clone()).await {
             Ok(()) => return,
             Err(ProposeError::Refused(refusal)) if is_final(&refusal) => {
-                stop_reason.end(anyhow!("the fleet does not take this server: {refusal}"));
+                stop_reason.end(anyhow!("the fleet rejected this server: {refusal}"));
                 return;
             }
-            Err(err) => tracing::warn!(err = %err, "this start was not told to the fleet yet"),
+            Err(err) => tracing::warn!(err = %err, "failed to register this start with the fleet; retrying"),
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -69,8 +69,8 @@ fn decide(
     let data_dir = places.data_dir.display();
     match (identity, was_used, marker) {
         (Some(identity), _, _) if *identity.standing() == MembershipStatus::Applicant => bail!(
-            "{data_dir} holds a request to join a fleet, and `muster server join` has not seen it granted: run the same \
-             `muster server join …` again, also if it was approved meanwhile, and `muster serve` when that has ended well"
+            "{data_dir} holds an unfinished request to join a fleet: run the same `muster server join …` again, \
+             even if the request was approved since, and run `muster serve` once it succeeds"
         ),
         // The marker shows that this server ID had a log before. A marker with another ID is from
         // an earlier server on this host.
@@ -81,8 +81,8 @@ fn decide(
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
         (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", gone(&marker, places)),
         (None, true, None) => bail!(
-            "{data_dir} has a log but no identity.json: a server that lost its identity must not guess it. Bring the file back, or \
-             empty the directory and run `muster server join …` (a fleet of one server: restore a backup)"
+            "{data_dir} has a log but no identity.json: restore that file, or empty the directory and run `muster \
+             server join …` (for a single-server fleet, restore a backup)"
         ),
         (None, false, None) => Ok(Start::Found),
     }
@@ -93,11 +93,10 @@ fn decide(
 fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(
-        "This host was {was}, and its data is gone. First check that the disk of {data_dir} is mounted: if it is not, mount it \
-         and start again. If the data is lost: to make it a server of a fleet again, empty {data_dir} and run \
-         `muster server join …` here, which gives it a new number; if it is still listed under the old one there, run \
-         `muster server remove {server}` there. If it was the only server, restore a backup, or delete {marker}, and it founds a \
-         new fleet"
+        "This host was {was}, and its data is gone. First check that the disk of {data_dir} is mounted: if it is \
+         not, mount it and start again. If the data is lost, empty {data_dir} and run `muster server join …` here \
+         to rejoin with a new id; if the fleet still lists the old id, run `muster server remove {server}`. If it \
+         was the only server, restore a backup, or delete {marker} to create a new fleet"
     )
 }
 
@@ -105,12 +104,12 @@ fn check_id(written: Option<NonZeroU64>, start: &Start) -> anyhow::Result<()> {
     let Some(written) = written.map(NonZeroU64::get) else { return Ok(()) };
     match start {
         Start::Found if written != FOUNDER => bail!(
-            "server.id is {written}, but the data directory is empty, and the server that founds a fleet is number {FOUNDER}: to add \
-             a server to a fleet run `muster server join …` first"
+            "server.id is {written}, but the data directory is empty, and the first server of a new fleet has id \
+             {FOUNDER}: to add a server to an existing fleet, run `muster server join …` first"
         ),
         start if start.server() != written => bail!(
-            "server.id is {written}, but the data directory is that of server {}: was a disk moved? Leave server.id out, or \
-             give this host its own data",
+            "server.id is {written}, but the data directory belongs to server {}: was a disk moved? Remove \
+             server.id, or use this host's own data directory",
             start.server()
         ),
         _ => Ok(()),
@@ -204,6 +203,6 @@ mod tests {
         assert!(check(2, &Start::Found).unwrap_err().contains("muster server join"));
         let resumed = Start::Resume(Box::new(mk_member(3)));
         assert_eq!(check(3, &resumed), Ok(()));
-        assert!(check(2, &resumed).unwrap_err().contains("that of server 3"));
+        assert!(check(2, &resumed).unwrap_err().contains("belongs to server 3"));
     }
 }

@@ -45,7 +45,7 @@ pub(super) async fn wait(
         };
         stage.sealed(&why);
         if why != told {
-            tracing::error!(why, "this server is sealed: it serves nobody until its seal key is there");
+            tracing::error!(why, "this server is sealed: it cannot serve until its seal key is available");
             progress.sealed(&why);
             let status = format!("{SEALED_STATUS}{}", why.replace('\n', " "));
             let _ = sd_notify::notify(&[sd_notify::NotifyState::Status(&status)]);
@@ -66,7 +66,7 @@ fn unlock(
         Ok(key) => key,
         // The first start creates its own key file. If that fails, there is no key to wait for.
         Err(err) if start.is_first() && config.seal.kind == SealKind::File && !config.seal_path().exists() => {
-            return Err(err.context("no seal key can be made"));
+            return Err(err.context("failed to create a seal key"));
         }
         Err(err) => return Ok(Err((start, err))),
     };
@@ -110,7 +110,7 @@ fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Resul
             let OwnKeys { seal: before, sealing, .. } = old.own;
             let own = OwnKeys { seal: seal_key::find(config, false, |_| ())?, before: Some(before), sealing };
             identity.keep_under(&old.identity, &own)?;
-            tracing::info!("this server's private keys are under the new seal key");
+            tracing::info!("re-encrypted this server's private keys with the new seal key");
             Ok(Private { identity: old.identity, own })
         }
         Err(err) => Err(err.into()),

@@ -33,7 +33,7 @@ pub(super) async fn authorities(server: Server) {
     let lead = async |server: Server| {
         loop {
             if let Err(err) = renew_authorities::run(&server).await {
-                tracing::warn!(err = %format!("{err:#}"), "authorities of clusters could not be certified anew");
+                tracing::warn!(err = %format!("{err:#}"), "failed to renew cluster CA certificates");
             }
             sleep(AUTHORITIES_EVERY).await;
         }
@@ -48,11 +48,11 @@ pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>
         tracing::error!(
             server,
             at = address,
-            "a second process says that it is this server: it has a copy of its data, and was refused. Stop it, wipe its data \
-             directory, and bring it in as a new server with `muster server join`"
+            "rejected a second process that claims this server's identity with a copy of its data. Stop it, wipe \
+             its data directory, and add it as a new server with `muster server join`"
         );
         if let Err(err) = ledger.propose(RecordCopy { server, address }).await {
-            tracing::warn!(err = %err, "the fleet was not told of it");
+            tracing::warn!(err = %err, "failed to record the cloned server");
         }
         sleep(COPIES_EVERY).await;
     }
@@ -88,7 +88,7 @@ pub(super) async fn version(server: Server) {
         match group::take_snapshot(&server).await {
             Ok(_) => saved = now,
             Err(err) => {
-                tracing::warn!(err = %format!("{err:#}"), "version {now} of the state is not in a snapshot yet");
+                tracing::warn!(err = %format!("{err:#}"), "failed to save a Raft snapshot for state version {now}");
                 sleep(SNAPSHOT_EVERY).await;
             }
         }
@@ -102,12 +102,15 @@ pub(super) async fn reseal(server: Server) {
         match reseal_secrets::replace_copies(&server).await {
             Ok(true) => {
                 tracing::info!(
-                    "this server's seal key was changed: take seal.previous out of its settings, then destroy the key from before"
+                    "this server's seal key was changed: remove seal.previous from its settings, then destroy the \
+                     previous key"
                 );
                 return;
             }
             Ok(false) => {}
-            Err(err) => tracing::warn!(err = %format!("{err:#}"), "the data keys are not under the new seal key yet"),
+            Err(err) => {
+                tracing::warn!(err = %format!("{err:#}"), "failed to re-wrap the data keys with the new seal key; retrying")
+            }
         }
         sleep(RESEAL_EVERY).await;
     }

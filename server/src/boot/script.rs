@@ -73,7 +73,9 @@ impl Script {
     /// missing.
     pub(super) fn answer(&self, profile: &BootProfile, asked: &ScriptQuery) -> Result<String, String> {
         if asked.others.keys().any(|name| !OF_MACHINES.contains(&name.as_str())) {
-            return Err("the URL may name kernel, initrd and args. Inside of them, write & as %26".to_owned());
+            return Err(
+                "unknown query parameter: use kernel, initrd and args, and encode & in their values as %26".to_owned()
+            );
         }
         check("kernel", &asked.kernel, is_of_url)?;
         check("initrd", &asked.initrd, |byte| byte == b' ' || is_of_url(byte))?;
@@ -88,8 +90,8 @@ impl Script {
             (&asked.kernel, &asked.initrd, "")
         };
         if kernel.is_empty() || initrd.is_empty() {
-            return Err("say what to boot: kernel and initrd under [boot] in server.toml, or \
-                        /boot/ipxe?kernel=URL&initrd=URL&args=ARGUMENTS. DHCP may cut a URL after 127 characters"
+            return Err("missing kernel or initrd: set both under [boot] in server.toml, or use \
+                 /boot/ipxe?kernel=URL&initrd=URL&args=ARGUMENTS. DHCP may truncate a URL after 127 characters"
                 .to_owned());
         }
         let servers: Vec<&str> = self.enrolment.iter().map(|url| url.trim_start_matches("https://")).collect();
@@ -118,8 +120,8 @@ fn check(name: &str, text: &str, is_good: fn(u8) -> bool) -> Result<(), String> 
         return Err(format!("{name} is longer than {BYTES_MAX} bytes"));
     }
     match text.chars().find(|letter| !u8::try_from(*letter).is_ok_and(is_good)) {
-        Some(letter) => Err(format!("{name} has {letter:?} in it, which iPXE would not take literally")),
-        None if text.contains("&&") => Err(format!("{name} has \"&&\" in it, which iPXE would not take literally")),
+        Some(letter) => Err(format!("{name} contains {letter:?}, which is not allowed in an iPXE script")),
+        None if text.contains("&&") => Err(format!("{name} contains \"&&\", which is not allowed in an iPXE script")),
         None => Ok(()),
     }
 }

@@ -187,7 +187,7 @@ mod field {
         let answer = pages.router().oneshot(request.body(Body::empty()).unwrap()).await.unwrap();
         assert_eq!(answer.status(), 200);
         let script = answer.into_body().collect().await.unwrap().to_bytes();
-        assert!(script.starts_with(b"#!ipxe\necho Muster: args has") && !script.contains(&b'$'), "{script:?}");
+        assert!(script.starts_with(b"#!ipxe\necho Muster: args contains") && !script.contains(&b'$'), "{script:?}");
         fleet.stop().await;
     }
 

@@ -124,10 +124,10 @@ async fn carry_out(server: &Server, planned: Planned) {
         Planned::Propose(command) => server.ledger.propose(*command).await.map(drop),
         Planned::Mint { cluster, node } => {
             let minted = mint_token::run(server, &cluster, Purpose::Node(node), mint_token::NODE_TOKEN_TTL_MS).await;
-            proposed(minted.map(drop), "a bootstrap token could not be minted")
+            proposed(minted.map(drop), "failed to create a bootstrap token")
         }
         Planned::Snapshot { cluster, node } => {
-            proposed(snapshots::begin(server, &cluster, node).await.map(drop), "no snapshot of etcd was begun")
+            proposed(snapshots::begin(server, &cluster, node).await.map(drop), "failed to start an etcd snapshot")
         }
     };
     match result {

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 /// Validates a bare DNS name or IP address, for use in certificates and address lists.
 pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
     if let Ok(address) = host.parse::<IpAddr>() {
-        let nowhere = "must be an address by which others reach this host, which this one is not";
+        let nowhere = "must be an address at which others can reach this host, not a wildcard address";
         return if address.is_unspecified() { Err(nowhere) } else { Ok(()) };
     }
     muster_cluster::names::check_subdomain(host)

@@ -89,7 +89,7 @@ impl BootProfile {
         } else if !self.args.bytes().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) {
             "must be ASCII".to_owned()
         } else if self.args.contains("muster.token=") {
-            "must not hold a token: everybody who reaches the port can read the script".to_owned()
+            "must not hold a token: anyone who can reach the port can read the script".to_owned()
         } else if words.any(|word| ["||", "&&", ";"].contains(&word) || word.starts_with('#')) {
             "has one of || && ; # as a word: Muster's own arguments, which follow, would be lost".to_owned()
         } else {

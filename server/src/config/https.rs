@@ -34,7 +34,7 @@ impl Https {
         }
         let alone = [("url", self.url.is_some()), ("certificate", self.certificate.is_some())];
         match alone.into_iter().find(|(_, is_set)| *is_set && self.port.is_none()) {
-            Some((key, _)) => Err((key, "is of no use without `port`".to_owned())),
+            Some((key, _)) => Err((key, "requires `port`".to_owned())),
             None => Ok(()),
         }
     }

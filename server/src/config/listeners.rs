@@ -29,7 +29,7 @@ impl Config {
         {
             if let Some((other, _)) = listeners[..at].iter().find(|(_, taken)| taken == port) {
                 let (section, key) = setting.split_once('.').unwrap_or(("server.ports", setting));
-                return Err((section, key, format!("{} is the port of {other} already", port.unwrap_or_default())));
+                return Err((section, key, format!("port {} is already used by {other}", port.unwrap_or_default())));
             }
         }
         Ok(())

@@ -8,23 +8,23 @@ use super::{Boot, Config, Https, Ports, SealKind, Server};
 pub(super) fn print(config: &Config) -> String {
     let Config { server: _, discovery: _, dashboard: _, boot: _, snapshots, seal: _, log, file: _ } = config;
     format!(
-        r#"# Settings of a Muster server. Every key may be left out; what is printed here is in force.
+        r#"# Settings of a Muster server. All keys are optional; these are the effective values.
 
 {server}
 {discovery}
 {dashboard}
 {boot}
 [snapshots]
-# Of clusters' etcd: the most for all of them together. One may have a quarter of that.
+# Maximum total size of all etcd snapshots. A single snapshot may use a quarter of it.
 ceiling_mib = {ceiling_mib}
-# What they leave free on the disk of data_dir, for the log.
+# Space to keep free for the Raft log on the disk of data_dir.
 keep_free_mib = {keep_free_mib}
 
 {seal}
 [log]
 # text | json, to standard error
 format = {format}
-# Per target; MUSTER_LOG overrides it.
+# Log levels per target; MUSTER_LOG overrides it.
 level = {level}
 # The OpenTelemetry collector that gets a trace of each call, such as http://127.0.0.1:4317. Empty: none.
 traces = {traces}
@@ -46,21 +46,21 @@ fn server(server: &Server) -> String {
     let Ports { enrolment, nodes, operators, peers, http } = server.ports;
     format!(
         r#"[server]
-# Among the servers of the fleet: given by the fleet and remembered in data_dir. Written out, it must be that one.
+# Server id, assigned by the fleet and stored in data_dir. If set, it must match the stored id.
 {id}
-# Log and snapshots. The seal key must not be in here.
+# Directory for the Raft log and snapshots. It must not contain the seal key.
 data_dir = {data_dir}
-# What every listener binds.
+# Address that all listeners bind.
 listen = {listen}
-# DNS name or address by which machines, operators and other servers reach it.
+# DNS name or address at which machines, users and other servers reach this server.
 {advertise}
-# HOST:PORT of every server, as told to machines, agents and operators. Empty: this one alone.
+# HOST:PORT of every server, as advertised to machines, agents and users. Empty: only this server.
 enrolment_urls = {enrolment_urls}
 node_urls = {node_urls}
 operator_urls = {operator_urls}
-# HOST:PORT of other servers' peer listeners. Only needed when all have moved at once: they find each other otherwise.
+# HOST:PORT of other servers' peer listeners. Only needed if all servers changed address at once.
 peer_addresses = {peer_addresses}
-# How long a server must have kept up before it gets the data keys and its vote.
+# How long a learner must keep up before it gets the data keys and becomes a voter.
 promote_after = {promote_after}
 
 [server.ports]
@@ -69,7 +69,7 @@ nodes = {nodes}
 operators = {operators}
 # Other servers; mutual TLS.
 peers = {peers}
-# /livez /readyz /metrics /boot, in the clear and without a secret.
+# /livez /readyz /metrics /boot; plain HTTP, serves no secrets.
 http = {http}
 "#,
         id = optional_id(server.id),
@@ -87,14 +87,16 @@ http = {http}
 fn discovery(config: &Config) -> String {
     let keys = https(&config.discovery, &config.server, "the fleet's own");
     format!(
-        "[discovery]\n# HTTPS for `kubeadm join --discovery-file`, for machines without an agent. Off without a port; 9447 is free among Muster's.\n{keys}"
+        "[discovery]\n# HTTPS for `kubeadm join --discovery-file`, for machines without an agent. Disabled without \
+         a port; 9447 is suggested.\n{keys}"
     )
 }
 
 fn dashboard(config: &Config) -> String {
     let keys = https(&config.dashboard, &config.server, "none");
     format!(
-        "[dashboard]\n# HTTPS for the fleet's pages on other devices: `muster dashboard --link`. Off without a port; 9448 is free among Muster's.\n{keys}"
+        "[dashboard]\n# HTTPS for the dashboard on other devices: `muster dashboard --link`. Disabled without a \
+         port; 9448 is suggested.\n{keys}"
     )
 }
 
@@ -103,9 +105,9 @@ fn https(section: &Https, server: &Server, instead: &str) -> String {
     let place = section.authority(server).unwrap_or_else(|| "none".to_owned());
     format!(
         r#"{port}
-# HOST:PORT by which others reach it, if that is another one: of a load balancer, or what the certificate says.
+# External HOST:PORT, if it differs: a load balancer, or the name in the certificate.
 {url}
-# PEM files of a web certificate that others trust; looked at again every minute.
+# PEM files of a web certificate that clients trust; reloaded every minute.
 {certificate}
 {key}
 "#,
@@ -119,11 +121,11 @@ fn https(section: &Https, server: &Server, instead: &str) -> String {
 fn boot(boot: &Boot) -> String {
     format!(
         r#"[boot]
-# What machines fetch that boot over the network: agents, as the package brings them.
+# Directory with the agent's network boot files, as installed by the package.
 files = {files}
-# HOST:PORT of every voter's HTTP listener, as written into boot scripts. Empty: where machines enrol, with this server's port.
+# HOST:PORT of every voter's HTTP listener, as written into boot scripts. Empty: the enrolment hosts, with this server's port.
 urls = {urls}
-# What /boot/ipxe boots: the URLs of a kernel and of its image, and further kernel arguments. The same on every voter.
+# Kernel URL, initramfs URL and extra kernel arguments for /boot/ipxe. Use the same values on every voter.
 kernel = {kernel}
 initrd = {initrd}
 args = {args}
@@ -147,7 +149,7 @@ fn seal(config: &Config) -> String {
     let (kind, instead) = match config.seal.kind {
         SealKind::File => ("file", config.seal_path().display().to_string()),
         SealKind::Credential => ("credential", "the credential seal-key".to_owned()),
-        SealKind::Passphrase => ("passphrase", "the credential seal-passphrase, or asked for".to_owned()),
+        SealKind::Passphrase => ("passphrase", "the credential seal-passphrase, or a prompt".to_owned()),
     };
     format!(
         "[seal]\n# credential (systemd) | file | passphrase\nkind = {kind}\n{path}\n{previous}\n",
@@ -167,7 +169,7 @@ fn list(items: &[String]) -> String {
 
 fn optional_id(id: Option<NonZeroU64>) -> String {
     id.map_or_else(
-        || "# id = …   (not set; in force: the one in data_dir, 1 for a new fleet)".to_owned(),
+        || "# id = …   (not set; default: the one in data_dir, 1 for a new fleet)".to_owned(),
         |id| format!("id = {id}"),
     )
 }
@@ -176,6 +178,6 @@ fn optional_id(id: Option<NonZeroU64>) -> String {
 fn optional(key: &str, value: Option<&str>, instead: &str) -> String {
     match value {
         Some(value) => format!("{key} = {}", quoted(value)),
-        None => format!("# {key} = …   (not set; in force: {instead})"),
+        None => format!("# {key} = …   (not set; default: {instead})"),
     }
 }

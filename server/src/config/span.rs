@@ -29,7 +29,7 @@ impl TryFrom<String> for Span {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is no length of time; write it like 500ms, 10s or 5m, at most 24h");
+        let wrong = || format!("{text:?} is not a duration; write it like 500ms, 10s or 5m, at most 24h");
         let span = humantime::parse_duration(&text).ok().filter(|span| *span <= MAX);
         span.map(Self).ok_or_else(wrong)
     }

@@ -91,7 +91,7 @@ fn unknown_key_error_has_location_and_suggestion() {
     );
     assert_eq!(
         parse("[otel]\nendpoint = \"\"\n").unwrap_err(),
-        "server.toml:1: unknown key otel; `muster serve --print-config` shows all that exist"
+        "server.toml:1: unknown key otel; `muster serve --print-config` lists all keys"
     );
 }
 
@@ -99,11 +99,11 @@ fn unknown_key_error_has_location_and_suggestion() {
 fn duplicate_port_is_rejected() {
     assert_eq!(
         parse("[server.ports]\noperators = 9443\n").unwrap_err(),
-        "server.toml:2: server.ports.operators: 9443 is the port of enrolment already"
+        "server.toml:2: server.ports.operators: port 9443 is already used by enrolment"
     );
     assert_eq!(
         parse("[discovery]\nurl = \"a.example:9080\"\nport = 9080\n").unwrap_err(),
-        "server.toml:3: discovery.port: 9080 is the port of http already"
+        "server.toml:3: discovery.port: port 9080 is already used by http"
     );
 }
 
@@ -138,7 +138,7 @@ fn discovery_requires_port_and_complete_key_pair() {
     for (text, says) in [
         ("port = 9447\nkey = \"/k\"", "server.toml:3: discovery.key: needs its certificate"),
         ("port = 9447\ncertificate = \"/c\"", "server.toml:3: discovery.certificate: needs its private key"),
-        ("url = \"join.prod:443\"", "server.toml:2: discovery.url: is of no use without `port`"),
+        ("url = \"join.prod:443\"", "server.toml:2: discovery.url: requires `port`"),
         ("port = 9447\nurl = \"https://join.prod\"", "server.toml:3: discovery.url: \"https://join.prod\" must be"),
     ] {
         let error = parse(&format!("[discovery]\n{text}\n")).unwrap_err();
@@ -154,7 +154,7 @@ fn dashboard_requires_web_certificate() {
     for (text, says) in [
         ("port = 9448", "server.toml:2: dashboard.port: needs a web certificate that browsers trust"),
         ("port = 9448\nkey = \"/k\"", "server.toml:3: dashboard.key: needs its certificate"),
-        (files, "server.toml:2: dashboard.certificate: is of no use without `port`"),
+        (files, "server.toml:2: dashboard.certificate: requires `port`"),
     ] {
         let error = parse(&format!("[dashboard]\n{text}\n")).unwrap_err();
         assert!(error.starts_with(says), "{error}");
@@ -187,7 +187,7 @@ fn non_empty_environment_variables_override_file() {
 fn invalid_environment_variable_error_names_variable() {
     let error =
         Config::default().overridden_by(|name| (name == "MUSTER_LISTEN").then(|| "localhost".to_owned())).unwrap_err();
-    assert_eq!(error.to_string(), "MUSTER_LISTEN: \"localhost\" is no IP address");
+    assert_eq!(error.to_string(), "MUSTER_LISTEN: \"localhost\" is not an IP address");
 }
 
 #[test]

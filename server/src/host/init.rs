@@ -87,7 +87,7 @@ impl Service<'_> {
             }
             other => {
                 return Err(Failure::new(Exit::Invalid, format!("systemd cannot load {UNIT}: it is {other}"))
-                    .with_next("systemctl status muster says why; if it is masked: systemctl unmask muster"));
+                    .with_next("see systemctl status muster; if it is masked: systemctl unmask muster"));
             }
         }
         let has_state = self.has_state()?;
@@ -125,7 +125,7 @@ impl Service<'_> {
     fn backup_advice(&self) -> String {
         let how = match (self.config.uses_seal_credential(), self.credential.display()) {
             (true, path) => format!("(umask 077; systemd-creds decrypt --name=seal-key {path} seal.key)"),
-            (false, _) => format!("[seal] in {} says where it is", config::DEFAULT_FILE),
+            (false, _) => format!("see [seal] in {} for its location", config::DEFAULT_FILE),
         };
         let data_dir = self.config.server.data_dir.display();
         format!("Copy the seal key to a safe place off this host; {data_dir} cannot be decrypted without it:\n  {how}")
@@ -156,7 +156,8 @@ impl Service<'_> {
         }
         let failed = |why: String| Failure::new(Exit::Failed, format!("cannot create {path}: {why}"));
         let mut key = Zeroizing::new([0; 32]);
-        aws_lc_rs::rand::fill(key.as_mut_slice()).map_err(|_| failed("no random numbers".to_owned()))?;
+        aws_lc_rs::rand::fill(key.as_mut_slice())
+            .map_err(|_| failed("the random number generator failed".to_owned()))?;
         let encrypted = (self.run)(&["systemd-creds", "encrypt", "--name=seal-key", "-", "-"], key.as_slice());
         let encrypted = encrypted.map_err(|why| failed(why).with_next(USE_KEY_FILE))?;
         create_file(self.credential, encrypted.as_bytes()).map_err(|error| failed(error.to_string()))?;

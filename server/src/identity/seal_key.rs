@@ -45,11 +45,11 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
         Err(KeySourceError::Unreadable { path, .. })
             if config.seal.kind == SealKind::File && first && !path.exists() =>
         {
-            let parent = path.parent().context("the seal key's path has no folder")?;
-            std::fs::create_dir_all(parent).with_context(|| format!("{} can't be made", parent.display()))?;
+            let parent = path.parent().context("the seal key's path has no parent directory")?;
+            std::fs::create_dir_all(parent).with_context(|| format!("cannot create {}", parent.display()))?;
             let key = create_key_file(&path)?;
             let given = std::fs::File::open(&path).and_then(|made| keep_owner(&made, parent));
-            given.with_context(|| format!("{} can't be given to its folder's owner", path.display()))?;
+            given.with_context(|| format!("cannot change the owner of {} to that of its directory", path.display()))?;
             made(&path);
             Ok(key)
         }
@@ -86,7 +86,7 @@ pub fn before(config: &Config) -> anyhow::Result<Option<SealKey>> {
     loaded.map(Some).with_context(|| format!("seal.previous: {}", path.display()))
 }
 
-#[expect(clippy::disallowed_methods, reason = "systemd tells a unit where its credentials are through the environment")]
+#[expect(clippy::disallowed_methods, reason = "systemd passes the credentials directory in the environment")]
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }

@@ -32,7 +32,8 @@ use crate::{
 const PROTOCOL: u32 = 2;
 /// The error for a wrong port: other listeners require a client certificate, and close the
 /// connection after the handshake.
-const HUNG_UP: &str = "it ended the connection at once: is this the port for enrolment, 9443 unless it was changed?";
+const HUNG_UP: &str =
+    "the server closed the connection immediately; check that this is the enrolment port (default 9443)";
 /// Connect timeout. A healthy server responds within milliseconds, or within seconds on a poor
 /// network.
 const DIAL_WITHIN: Duration = Duration::from_secs(10);
@@ -142,7 +143,7 @@ impl Applicant<'_> {
                     fleet = Some(challenge.fleet.clone());
                     send(Said::Proof(self.proof(challenge)?))?;
                 }
-                Some(Heard::Challenge(_)) => return Err(JoinError::Protocol("a second challenge came")),
+                Some(Heard::Challenge(_)) => return Err(JoinError::Protocol("the server sent a second challenge")),
                 Some(Heard::Pending(ServerPending { server_id, key_fingerprint })) => {
                     pending(Pending { server: server_id, fingerprint: key_fingerprint });
                 }
@@ -152,7 +153,8 @@ impl Applicant<'_> {
                     return Err(JoinError::Refused { reason, message, retryable });
                 }
                 Some(Heard::Admitted(admitted)) => {
-                    let asked = fleet.ok_or(JoinError::Protocol("a certificate came without a challenge"))?;
+                    let asked =
+                        fleet.ok_or(JoinError::Protocol("the server sent a certificate without a challenge"))?;
                     return self.accept(admitted, &asked);
                 }
                 // Ignore unknown messages from newer servers.
@@ -191,7 +193,9 @@ impl Applicant<'_> {
     fn accept(&self, admitted: ServerAdmitted, asked: &str) -> Result<Membership, JoinError> {
         let root = CertificateDer::from(admitted.fleet_root.clone());
         if admitted.fleet != asked || Pin::of_certificate(&root).ok() != Some(self.pin) {
-            return Err(JoinError::Protocol("the certificate is not of the fleet that asked, or not under its root"));
+            return Err(JoinError::Protocol(
+                "the certificate does not match the challenge's fleet or the pinned root CA",
+            ));
         }
         let membership = Membership {
             server: admitted.server_id,
@@ -201,7 +205,8 @@ impl Applicant<'_> {
             chain: admitted.certificate_chain.into_iter().map(Bytes).collect(),
             servers: known(admitted.servers),
         };
-        let anchors = membership.anchors().map_err(|_| JoinError::Protocol("the fleet's authorities do not fit"))?;
+        let anchors =
+            membership.anchors().map_err(|_| JoinError::Protocol("the fleet's CA certificates are invalid"))?;
         let fits = || {
             let verifier = anchors.role_verifier(Role::Server).ok()?;
             let chain = membership.chain();
@@ -213,7 +218,9 @@ impl Applicant<'_> {
         };
         match fits() {
             Some(_) => Ok(membership),
-            None => Err(JoinError::Protocol("the certificate is not this server's (or this host's clock is wrong)")),
+            None => {
+                Err(JoinError::Protocol("the certificate is not valid for this server (or this host's clock is wrong)"))
+            }
         }
     }
 

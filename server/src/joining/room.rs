@@ -46,7 +46,7 @@ pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::
     let identity = Identity::read(data_dir)?;
     if DataDirectory::was_used(data_dir) {
         let Some(identity) = identity else {
-            let why = format!("{} holds the log of a server that lost its identity", data_dir.display());
+            let why = format!("{} contains a Raft log but no server identity", data_dir.display());
             return Err(Failure::new(Exit::Conflict, why).with_next(delete(data_dir)).into());
         };
         return leave(config, &identity, joins, give_up).await;
@@ -57,7 +57,7 @@ pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::
         // The Raft log is gone, and the identity is useless without it.
         return clear(data_dir);
     }
-    let why = format!("{} is that of server {} already", data_dir.display(), membership.server);
+    let why = format!("{} already belongs to server {}", data_dir.display(), membership.server);
     Err(Failure::new(Exit::Conflict, why).with_next(config.start_command()).into())
 }
 
@@ -67,9 +67,9 @@ async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) 
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);
     if membership.is_some_and(|membership| is_of(membership, joins)) {
-        let why = format!("this machine is server {id} of that fleet already");
+        let why = format!("this machine is already server {id} of that fleet");
         let next = format!(
-            "{}; if server {id} was removed, or the fleet restored from a backup since: {}",
+            "{}; if server {id} was removed, or the fleet has since been restored from a backup: {}",
             config.start_command(),
             delete(data_dir)
         );
@@ -77,14 +77,14 @@ async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) 
     }
     let found = LogSummary::read(config, id).await?;
     if give_up && found.is_unused() {
-        eprintln!("Gave up {}.", found.words());
+        eprintln!("Deleted the old fleet: {}.", found.words());
         return clear(data_dir);
     }
-    let why = format!("this machine belongs to another fleet already: {}", found.words());
+    let why = format!("this machine already belongs to another fleet: {}", found.words());
     let next = if found.is_unused() {
         "run this again with --give-up-fleet, which deletes that fleet".to_owned()
     } else {
-        format!("if nobody needs that fleet any more: {}", delete(data_dir))
+        format!("if that fleet is no longer needed: {}", delete(data_dir))
     };
     Err(Failure::new(Exit::Conflict, why).with_next(next).into())
 }
@@ -112,11 +112,14 @@ impl LogSummary {
         let log = match Stopped::<State>::open(options).await {
             Ok(log) => log,
             Err(OpenError::Storage(locked @ muster_storage::Error::Locked { .. })) => {
-                let why = format!("a server runs on this machine: {locked}");
+                let why = format!("a server is running on this machine: {locked}");
                 let next = "stop it (systemctl disable --now muster), and run this again";
                 return Err(Failure::new(Exit::Conflict, why).with_next(next).into());
             }
-            Err(error) => return Err(error).context("this machine was a server, and its log can't be read"),
+            Err(error) => {
+                return Err(error)
+                    .context("failed to read the Raft log of the server that previously ran on this machine");
+            }
         };
         let found = log.read(|state| Self::of(state, id));
         log.close().await;
@@ -144,8 +147,8 @@ impl LogSummary {
     fn words(&self) -> String {
         let Self { id, founded, clusters, machines, other_servers } = self;
         let what = match (*id, *other_servers) {
-            (FOUNDER, 0) => format!("one that it founded itself at {founded}"),
-            (id, others) => format!("it is server {id}, beside {others} others"),
+            (FOUNDER, 0) => format!("created by this machine at {founded}"),
+            (id, others) => format!("this is server {id}, with {others} other servers"),
         };
         format!("{what} (clusters: {clusters}, machines: {machines})")
     }
@@ -155,7 +158,7 @@ impl LogSummary {
 /// so that no fleet is created here in the meantime.
 fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(data_dir)?;
-    let context = || format!("{} can't be emptied", data_dir.display());
+    let context = || format!("failed to empty {}", data_dir.display());
     for entry in fs::read_dir(data_dir).with_context(context)? {
         let path = entry.with_context(context)?.path();
         // Exists if the directory is the root of its own file system.

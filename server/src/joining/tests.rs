@@ -40,12 +40,12 @@ async fn interrupted_join_resumes_with_same_keys() {
     drop(DataDirectory::open(&config.server.data_dir).unwrap());
     let (first, private) = prepare(&config).unwrap();
     room::make(&config, Pin::of_spki(b"a fleet"), true).await.unwrap();
-    assert!(!room::has_server(&config).unwrap(), "whoever asks is none yet");
+    assert!(!room::has_server(&config).unwrap(), "an applicant is not a server yet");
     let (again, same) = prepare(&config).unwrap();
     assert_eq!((first.fingerprint(), private.own.sealing.public()), (again.fingerprint(), same.own.sealing.public()));
     std::fs::remove_file(config.server.data_dir.join("identity.json")).unwrap();
     std::fs::write(config.server.data_dir.join("CURRENT"), "x").unwrap();
-    assert!(!room::has_server(&config).unwrap(), "what lost its identity is a matter for a person");
+    assert!(!room::has_server(&config).unwrap(), "a lost identity needs manual recovery");
     let refused = room::make(&config, Pin::of_spki(b"a fleet"), true).await.unwrap_err();
     assert_eq!(refused.downcast::<Failure>().unwrap().exit, Exit::Conflict);
 }

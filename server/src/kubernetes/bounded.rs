@@ -20,7 +20,7 @@ pub(super) const OBJECT_BYTES_MAX: usize = 4 * MIB;
 
 /// The error returned when an API server response exceeds the size limit.
 #[derive(Debug, thiserror::Error)]
-#[error("{what} of the API server has more than {} MiB", .bytes_max / MIB)]
+#[error("{what} from the API server exceeds {} MiB", .bytes_max / MIB)]
 pub(super) struct TooLong {
     what: &'static str,
     bytes_max: usize,
@@ -73,7 +73,7 @@ impl<B> Bounded<B> {
     }
 
     fn too_long(&self) -> BoxError {
-        let what = if self.is_watch { "an object" } else { "an answer" };
+        let what = if self.is_watch { "an object" } else { "a response" };
         Box::new(TooLong { what, bytes_max: Self::bytes_max(self.is_watch) })
     }
 }

@@ -54,7 +54,7 @@ pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -
             None => tokio::select! {
                 () = tokio::time::sleep(TICK) => {}
                 changed = watch.changed() => {
-                    if changed.is_err() { return Err(Trouble::Undecided("the server stops".into())) }
+                    if changed.is_err() { return Err(Trouble::Undecided("the server is shutting down".into())) }
                 }
             },
         }
@@ -82,7 +82,7 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
     let name = owner.name().to_owned();
     let uid = secrets::put(client, &name, owner.to_body()).await?;
     let object = certificates_object::render(server, cluster, &Owner { name, uid }).map_err(|err| failing(&err))?;
-    let body = serde_json::to_vec(&object).context("a Secret is JSON").map_err(|err| failing(&err))?;
+    let body = serde_json::to_vec(&object).context("cannot serialize the Secret").map_err(|err| failing(&err))?;
     secrets::put(client, NAME, Zeroizing::new(body)).await?;
     moved(server, &cluster.id, CertificatesStep::Uploaded).await
 }

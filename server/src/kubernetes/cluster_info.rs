@@ -74,7 +74,7 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
 
 async fn until_asked(server: &Server, id: &ClusterId) -> Result<(), Trouble> {
     let asked = server.ledger.until(of_cluster(id), |state| is_to_be_closed(state, id).then_some(()));
-    asked.await.map_err(|_| Trouble::Undecided("the server stops".into()))
+    asked.await.map_err(|_| Trouble::Undecided("the server is shutting down".into()))
 }
 
 async fn is_public(everybody: &Client) -> Result<bool, Trouble> {

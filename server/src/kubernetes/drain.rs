@@ -51,7 +51,7 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
                     drained.still_cordoned.extend(node.filter(cordon::is_cordoned).map(|_| name.clone()));
                     drained.uncordoned.push(name.clone());
                 }
-                Err(why) => tracing::warn!(node = %name, err = %why, "the cluster refuses to uncordon a Node"),
+                Err(why) => tracing::warn!(node = %name, err = %why, "failed to uncordon a Node"),
             }
         }
     }
@@ -76,7 +76,7 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
         if left.pods == 0 && Instant::now() < until {
             *left = empty(api, node, object, CURRENT, until).await?;
         } else if left.pods == 0 {
-            (left.pods, left.waits_for) = (1, "the next round looks whether it is empty".to_owned());
+            (left.pods, left.waits_for) = (1, "the next round will check for remaining Pods".to_owned());
         }
     }
     drained.cordoned_by_others = cordoned_by_others(api).await?;
@@ -97,7 +97,7 @@ async fn empty(
     let object = match object {
         Ok(Some(object)) => object,
         Ok(None) => return Ok(left(0, String::new())),
-        Err(why) => return Ok(left(1, format!("the cluster refuses to cordon it: {why}"))),
+        Err(why) => return Ok(left(1, format!("cannot cordon the Node: {why}"))),
     };
     let path = format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{},{NOT_ENDED}&{query}", node.name);
     let mut held = Vec::new();

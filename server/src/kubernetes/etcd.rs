@@ -42,7 +42,7 @@ pub(super) async fn keep(shared: &Shared) {
         let observed = Box::pin(watcher.observer.observe()).await;
         let is_healthy = health::record_etcd(shared, &observed).await;
         if let Err(err) = Box::pin(watcher.act(after, observed)).await {
-            tracing::debug!(cluster = %id, %err, "an observation of etcd was not recorded");
+            tracing::debug!(cluster = %id, %err, "failed to record an etcd observation");
         }
         let is_busy = server.ledger.read(|state| is_busy(state, id));
         health::rest(if is_busy { BUSY } else { health::interval(is_healthy) }, &mut watch).await;
@@ -95,11 +95,11 @@ impl Watcher<'_> {
     async fn carry_out(&self) -> Result<(), ProposeError> {
         for removal in self.removals() {
             match self.observer.remove(&removal.member).await {
-                Ok(()) => tracing::info!(cluster = %self.id, member = removal.member, "an etcd member was taken out"),
+                Ok(()) => tracing::info!(cluster = %self.id, member = removal.member, "removed an etcd member"),
                 Err(EtcdError::Refused(problem)) => self.end(removal, problem).await?,
                 Err(EtcdError::Unreachable(problem)) if self.is_old(&removal) => self.end(removal, problem).await?,
                 Err(EtcdError::Unreachable(problem)) => {
-                    tracing::info!(cluster = %self.id, member = removal.member, err = problem, "etcd has not taken a member out yet");
+                    tracing::info!(cluster = %self.id, member = removal.member, err = problem, "failed to remove an etcd member; will retry");
                 }
             }
         }
@@ -109,7 +109,7 @@ impl Watcher<'_> {
     /// Abandons removals that have been pending for too long, because the decision may be outdated.
     async fn give_up(&self) -> Result<(), ProposeError> {
         for removal in self.removals().into_iter().filter(|removal| self.is_old(removal)) {
-            self.end(removal, "etcd could not be asked for minutes".into()).await?;
+            self.end(removal, "etcd was unavailable for several minutes".into()).await?;
         }
         Ok(())
     }

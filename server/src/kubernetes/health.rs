@@ -94,7 +94,7 @@ pub(super) async fn expire(shared: &Shared) {
     let ledger = &shared.server.ledger;
     let known = ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
     let observed = known.into_iter().flatten().filter(|(_, condition)| condition.status == True);
-    let stale = || Condition::new(Unknown, "Stale", "Muster had no leader, and has not observed it since");
+    let stale = || Condition::new(Unknown, "Stale", "not probed since Muster was without a leader");
     let conditions = observed.map(|(kind, _)| (kind, stale())).collect();
     propose(shared, ClusterHealth { conditions, api_server_versions: BTreeMap::new() }).await;
 }
@@ -151,7 +151,7 @@ async fn propose(shared: &Shared, health: ClusterHealth) {
     if ledger.read(|state| command.is_news(state))
         && let Err(err) = ledger.propose(command).await
     {
-        tracing::debug!(cluster = %shared.id, %err, "the conditions of a cluster were not recorded");
+        tracing::debug!(cluster = %shared.id, %err, "failed to record cluster conditions");
     }
 }
 
@@ -166,7 +166,7 @@ async fn follow_version(shared: &Shared) {
     if let Some(command) = due
         && let Err(err) = ledger.propose(command).await
     {
-        tracing::debug!(cluster = %shared.id, %err, "the version of a cluster was not recorded");
+        tracing::debug!(cluster = %shared.id, %err, "failed to record the cluster version");
     }
 }
 

@@ -76,7 +76,9 @@ pub(super) async fn keep(shared: &Shared) {
         }
         match &trouble {
             Trouble::Renewal => continue,
-            Trouble::Undecided(why) => tracing::info!(cluster = %shared.id, err = %why, "a link waits for the log"),
+            Trouble::Undecided(why) => {
+                tracing::info!(cluster = %shared.id, err = %why, "the link to a cluster could not commit to the Raft log; retrying")
+            }
             _ => {
                 link.needs_rights |= trouble.is_forbidden() && may_repair(link.repaired);
                 let (condition, message) = trouble.to_link();
@@ -100,7 +102,7 @@ async fn record(shared: &Shared, condition: LinkCondition, message: String) -> b
     let command = RecordLink { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
     let is_news = shared.server.ledger.read(|state| command.is_news(state));
     if is_news && let Err(err) = shared.server.ledger.propose(command).await {
-        tracing::debug!(cluster = %shared.id, err = %err, "the condition of a link was not recorded");
+        tracing::debug!(cluster = %shared.id, err = %err, "failed to record the link condition");
     }
     is_news
 }

@@ -219,7 +219,7 @@ async fn keep_labels(api: &Api<Node>, ledger: &Ledger, cluster: &ClusterId) -> R
 /// Nodes to `changed`. Returns `false` if a conflict requires a retry.
 async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<String>) -> Result<bool, Trouble> {
     for name in &relabel.nodes {
-        let node = match answer("a Node", api.get(name.as_str())).await {
+        let node = match answer("get Node", api.get(name.as_str())).await {
             Err(Trouble::Absent) => continue,
             found => serde_json::json!(found?),
         };
@@ -235,11 +235,11 @@ async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<Strin
 /// Applies a merge patch to a Node. Returns `false` if a conflict requires a retry. A rejected
 /// patch is only logged, because a retry would fail again and block all other Nodes.
 async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result<bool, Trouble> {
-    match answer("labels of a Node", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
+    match answer("patch Node labels", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
         Ok(_) | Err(Trouble::Absent) => Ok(true),
         Err(Trouble::Conflict) => Ok(false),
         Err(Trouble::Rejected(why)) => {
-            tracing::warn!(node = %name, err = %why, "the API server does not take labels or taints of a Node");
+            tracing::warn!(node = %name, err = %why, "the API server rejected a Node's labels or taints");
             Ok(true)
         }
         Err(other) => Err(other),
@@ -258,7 +258,7 @@ pub(super) async fn look(client: &Client, ledger: &Ledger, cluster: &ClusterId, 
 
 /// Gets the current status of the named Node, or `None` if it does not exist.
 pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, Trouble> {
-    match answer("a Node", api.get(name.as_str())).await {
+    match answer("get Node", api.get(name.as_str())).await {
         Ok(node) => Ok(Some(read(&node))),
         Err(Trouble::Absent) => Ok(None),
         Err(other) => Err(other),
@@ -305,7 +305,7 @@ fn read(node: &Node) -> ApiNode {
     let conditions = status.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
     let ready = conditions.iter().find(|condition| condition.type_ == "Ready");
     let message = match ready {
-        None => "its kubelet has not said anything yet".to_owned(),
+        None => "the kubelet has not reported a status yet".to_owned(),
         Some(condition) if condition.status == "True" => String::new(),
         Some(condition) => {
             let [reason, text] =

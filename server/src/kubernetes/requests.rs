@@ -205,12 +205,18 @@ impl Requests<'_> {
         let decided = self.ledger.propose(decide).await;
         // A rejected proposal for one request must not block the others.
         if let Err(ProposeError::Refused(why)) = &decided {
-            tracing::warn!(request = ?request.name_any(), err = %why, "a certificate request is left alone");
+            tracing::warn!(request = ?request.name_any(), err = %why, "skipping a certificate request");
             return Ok(());
         }
         match decided? {
             CsrDecision::Approve => {
-                conclude(self.api, request, "Approved", "it is what the holder of this token was to ask for").await
+                conclude(
+                    self.api,
+                    request,
+                    "Approved",
+                    "the request matches the identity expected for this bootstrap token",
+                )
+                .await
             }
             CsrDecision::Deny(why) => conclude(self.api, request, "Denied", &why).await,
             CsrDecision::Wait(_) => {
@@ -256,7 +262,7 @@ async fn conclude(
         Ok(_) => Ok(()),
         Err(Trouble::Conflict | Trouble::Absent) => Ok(()),
         Err(Trouble::Rejected(why)) => {
-            tracing::warn!(request = %name, err = %why, "the API server does not take a decision on a certificate request");
+            tracing::warn!(request = %name, err = %why, "the API server rejected the approval or denial of a certificate request");
             Ok(())
         }
         Err(other) => Err(other),

@@ -138,15 +138,17 @@ pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(
 /// Adds a suggested fix to an error from applying `binding`.
 fn explained(trouble: Trouble, cluster: &Cluster, binding: &Value) -> Trouble {
     let (object, name) = (binding["metadata"]["name"].as_str().unwrap_or_default(), &cluster.spec.name);
-    let apply = format!("have an administrator apply what `muster cluster rbac {name}` prints");
+    let apply = format!("ask an administrator to apply the output of `muster cluster rbac {name}`");
     match trouble {
         Trouble::Down { condition: LinkCondition::Forbidden, wait, .. } => Trouble::Down {
             condition: LinkCondition::Forbidden,
-            message: format!("the kubeconfig's user may not make {object}, which joining nodes need: {apply}"),
+            message: format!(
+                "the kubeconfig's user is not allowed to create {object}, which joining nodes need: {apply}"
+            ),
             wait,
         },
         Trouble::Rejected(why) => {
-            let message = format!("{object} is there and binds another role ({why}): delete it");
+            let message = format!("{object} already exists and binds another role ({why}): delete it");
             Trouble::down(LinkCondition::Failing, message)
         }
         other => other,

@@ -245,7 +245,7 @@ pub(super) async fn open_tunnel(
             return Err(ConnectError { evidence, message: claim::quote(&format!("on {node_name}"), &error) });
         }
         Ok(Err(OpenError::Closed)) | Err(_) => {
-            return Err(ConnectError::unreachable(format!("the agent of {node_name} offers no tunnel")));
+            return Err(ConnectError::unreachable(format!("no tunnel is available from the agent of {node_name}")));
         }
     };
     // Do not log the other targets: probes open them every few seconds.
@@ -271,7 +271,7 @@ async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
                 return server.sessions.claim_tunnel(node).await.ok_or(());
             }
             server.peers.claim_tunnel(id, &member.peer, node).await.map_err(|error| {
-                tracing::debug!(server = id, %node, %error, "a server has forwarded no tunnel");
+                tracing::debug!(server = id, %node, %error, "failed to claim a tunnel from a peer server");
             })
         }
         .boxed()

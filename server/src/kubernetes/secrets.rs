@@ -28,8 +28,9 @@ pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -
     };
     let made: Result<CreatedObject, _> = serde_json::from_str(&made?);
     // Do not propagate the parse error: it may quote the response.
-    made.map(|made| made.metadata.uid)
-        .map_err(|_| Trouble::down(LinkCondition::Failing, format!("the answer on Secret {name} can't be read")))
+    made.map(|made| made.metadata.uid).map_err(|_| {
+        Trouble::down(LinkCondition::Failing, format!("cannot parse the API server's response for Secret {name}"))
+    })
 }
 
 /// Deletes the named Secret. Succeeds if it does not exist.

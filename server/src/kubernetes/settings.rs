@@ -89,7 +89,7 @@ async fn reconcile(
             .propose(RecordSettings { cluster: id, started_ms, corrected: corrected.join(", ") })
             .await?);
     };
-    tracing::warn!(cluster = %id, err = %trouble, "reconciling the settings of a cluster failed");
+    tracing::warn!(cluster = %id, err = %trouble, "failed to reconcile cluster settings");
     tell(&server.ledger, &id, corrected.join(", ")).await?;
     // A running upgrade waits for this reconciliation, so record the error for its status.
     if cluster.maintenance.running().is_some() {

@@ -58,13 +58,14 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
 const fn advice(trouble: &Trouble) -> &'static str {
     match trouble {
         Trouble::Down { condition: LinkCondition::Unreachable, .. } => {
-            ". To do: write a `server` that Muster's servers reach; they have neither your tunnel nor your /etc/hosts"
+            ". To do: set `server` to an address that Muster's servers can reach without your tunnel or /etc/hosts"
         }
         Trouble::Down { condition: LinkCondition::Untrusted, .. } => {
-            ". To do: write a `server` that the API server's certificate names, and run `kubeadm certs check-expiration` there"
+            ". To do: set `server` to a name in the API server's certificate, and run `kubeadm certs \
+             check-expiration` on that host"
         }
         Trouble::Down { condition: LinkCondition::Unauthorized, .. } => {
-            ". To do: take a new admin.conf or token; a load balancer must pass TLS through"
+            ". To do: use a new admin.conf or token; a load balancer must pass TLS through"
         }
         _ => "",
     }
@@ -146,7 +147,7 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
     let info = info["data"]["kubeconfig"].as_str().and_then(discovery::endpoint_of);
     for (place, said) in [("kubeadm-config in kube-system", configured), ("cluster-info in kube-public", info)] {
         if said.as_deref() != Some(endpoint.to_string().as_str()) {
-            let said = said.unwrap_or_else(|| "no endpoint that can be read".to_owned());
+            let said = said.unwrap_or_else(|| "no valid endpoint".to_owned());
             return Err(format!("ConfigMap {place} names {said}, not {endpoint}"));
         }
     }

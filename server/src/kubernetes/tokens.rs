@@ -48,7 +48,7 @@ pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -
         }
         tokio::select! {
             () = tokio::time::sleep(unsigned.pause().unwrap_or(TICK).min(TICK)) => {}
-            changed = watch.changed() => if changed.is_err() { return Err(Trouble::Undecided("the server stops".into())) },
+            changed = watch.changed() => if changed.is_err() { return Err(Trouble::Undecided("the server is shutting down".into())) },
         }
     }
 }

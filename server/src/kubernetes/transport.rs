@@ -83,7 +83,7 @@ impl Transport {
             LinkCredential::Token(_) => None,
         });
         let tls = tls(authority, identity, &[muster_trust::ALPN_H2, b"http/1.1"]);
-        let tls = tls.ok_or_else(|| unusable("the authority or the certificate"))?;
+        let tls = tls.ok_or_else(|| unusable("the CA or the client certificate"))?;
         Ok(Self { dialer: Dialer { tls: TlsConnector::from(Arc::new(tls)), server }, bearer })
     }
 
@@ -125,7 +125,7 @@ impl Transport {
 }
 
 fn unusable(what: &str) -> Trouble {
-    Trouble::down(LinkCondition::Failing, format!("{what} can't be used"))
+    Trouble::down(LinkCondition::Failing, format!("{what} is invalid"))
 }
 
 /// Builds the `Authorization` header for a bearer token. It is sent only to a server that TLS has

@@ -30,20 +30,20 @@ pub(super) enum Trouble {
     #[error("watch expired: resourceVersion too old")]
     Expired,
     /// The object was modified concurrently or already exists (409).
-    #[error("the object has changed meanwhile")]
+    #[error("conflict: the object was modified concurrently")]
     Conflict,
     /// The object does not exist (404).
-    #[error("there is no such object")]
+    #[error("object not found")]
     Absent,
     /// The API server rejected the request as invalid (400, 422).
-    #[error("the API server finds fault with what was sent: {0}")]
+    #[error("the API server rejected the request as invalid: {0}")]
     Rejected(String),
     /// The link must reconnect immediately, for example because its certificate is about to expire.
-    #[error("the link is renewed")]
+    #[error("the connection to the cluster is being re-established")]
     Renewal,
     /// A command could not be committed, for example because this server lost leadership or there
     /// is no quorum.
-    #[error("the log did not take a decision: {0}")]
+    #[error("failed to commit to the Raft log: {0}")]
     Undecided(String),
 }
 
@@ -82,7 +82,7 @@ impl Trouble {
 
     /// Creates the error for a request that timed out. `what` names the request.
     pub(super) fn silence(what: &str) -> Self {
-        Self::down(LinkCondition::Unreachable, format!("no answer in time to: {what}"))
+        Self::down(LinkCondition::Unreachable, format!("request timed out: {what}"))
     }
 }
 
@@ -111,7 +111,7 @@ impl From<kube::Error> for Trouble {
             kube::Error::ReadEvents(source) => of_connection(source),
             // Do not propagate the parse error: it may quote the response.
             kube::Error::SerdeError(_) | kube::Error::FromUtf8(_) | kube::Error::LinesCodecMaxLineLengthExceeded => {
-                Self::down(LinkCondition::Failing, "an answer can't be read")
+                Self::down(LinkCondition::Failing, "cannot parse the API server's response")
             }
             other => Self::down(LinkCondition::Failing, other.to_string()),
         }

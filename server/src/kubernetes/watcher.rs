@@ -107,7 +107,7 @@ where
 pub(super) fn too_many(path: &str) -> Trouble {
     let mib = LISTED_BYTES_MAX / (1024 * 1024);
     let message =
-        format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which is more than Muster follows");
+        format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which exceeds Muster's limit");
     Trouble::down(LinkCondition::Failing, message)
 }
 

@@ -106,7 +106,7 @@ mod tests {
     fn revision_is_valid_on_every_server_that_applied_it() {
         let (one, other) = (Journal::default(), Journal::default());
         let (start, first) = (one.since(None).0, add(&one, 3, 1));
-        assert_eq!(entries_since(&other, first), None, "it is not that far");
+        assert_eq!(entries_since(&other, first), None, "the other server has not applied the entry yet");
         add(&other, 3, 1);
         let last = add(&other, 7, 1);
         assert_eq!(other.since(Some(first)), (last, Some(vec![[Change::Server(7)].into()])));

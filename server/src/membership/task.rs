@@ -62,12 +62,12 @@ async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool
         if let Err(error) = take(server, &step).await {
             let why = format!("{step:?}: {error:#}");
             if why != *told {
-                tracing::warn!(?step, err = %format!("{error:#}"), "a change of the group was not made; it is tried until it is");
+                tracing::warn!(?step, err = %format!("{error:#}"), "membership change failed; retrying");
                 *told = why;
             }
             return false;
         }
-        tracing::info!(?step, "the group of servers has changed");
+        tracing::info!(?step, "membership step completed");
         told.clear();
     }
     true

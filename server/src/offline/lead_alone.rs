@@ -33,19 +33,20 @@ async fn lead_alone(survivor: &Survivor, confirmed: bool) -> anyhow::Result<()> 
     let Survivor { id, log, config, .. } = survivor;
     let others = log.read(|state| others(state, *id));
     if others.is_empty() && log.members().len() == 1 {
-        println!("server {id} is the only server of its fleet already: nothing was changed");
+        println!("server {id} is already the only server of its fleet: nothing was changed");
         return Ok(());
     }
     eprintln!("{}", log.read(|state| describe(state, *id, log.last_index(), &others)));
     if !confirmed {
-        let next = "make sure that none of the others runs or ever starts again, then: muster storage lead-alone --yes";
+        let next = "make sure that the other servers are stopped and never start again, then: muster storage lead-alone \
+             --yes";
         return Err(Failure::new(Exit::Usage, "not confirmed; nothing was changed").with_next(next).into());
     }
     let commands = removals(&log.read(State::clone), *id, &others)?;
     log.go_on_alone(commands).await?;
     println!("server {id} is the only server of its fleet now");
     let start = config.start_command();
-    eprintln!("Next: {start}, a backup, then bring in other servers: muster server token create");
+    eprintln!("Next: {start}, take a backup, then add other servers: muster server token create");
     Ok(())
 }
 
@@ -60,17 +61,17 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
     let minutes = now_ms().saturating_sub(state.now_ms) / 60_000;
     let mut text =
         format!("The log of server {id} ends with entry {last}, written at {written}, {minutes} minutes ago.\n");
-    text.push_str("These servers are removed from the fleet for good:\n");
+    text.push_str("These servers will be permanently removed from the fleet:\n");
     for other in others {
         // Writing to a string does not fail.
         let _ = writeln!(text, "  server {} at {}", other.id, other.address);
     }
     text.push_str(
-        "What they acknowledged after that entry is lost. If this server was cut off long before they were lost, that is much: a token used \
-         since can be used again, and whoever was locked or dismissed since is let in. Then take a backup with `muster storage backup` \
-         and restore it instead: a restored fleet asks for each machine anew.\n\
-         If two of them start again on their old disks and can't reach this server, there are two fleets: wipe those disks first.\n\
-         Machines, operators and the pin stay as they are.",
+        "Writes that they acknowledged after that entry are lost. If this server was disconnected long before they \
+         failed, tokens used since then become valid again, and machines or users revoked since then regain access. \
+         In that case, take a backup with `muster storage backup` and restore it instead: a restored fleet requires \
+         each machine to be approved again.\nIf two of them start again on their old disks and can't reach this \
+         server, the fleet splits in two: wipe those disks first.\nMachines, users and the pin are unchanged.",
     );
     text
 }
@@ -79,7 +80,7 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
 /// state, because a refusal after they are in the log would come too late.
 fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<CommandEnvelope>> {
     let mut trial = state.clone();
-    let reason = format!("lost with the majority; server {id} goes on alone");
+    let reason = format!("quorum lost; server {id} continues as the only server");
     let mut remove = |other: &ServerRecord| {
         let command = RemoveServer { server: other.id, force: true, reason: reason.clone() };
         let command = CommandEnvelope { request: None, command: command.into() };

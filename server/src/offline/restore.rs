@@ -44,8 +44,8 @@ pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
     let age_h = now_ms().saturating_sub(made_ms) / 3_600_000;
     println!("restored into {}: fleet {fleet}, pin {pin}", config.server.data_dir.display());
     eprintln!(
-        "It goes on from fleet {old_fleet} as it was {age_h} hours ago, under a new id and with the old pin. Live tokens, operators' \
-         certificates and servers of the old fleet are void; each machine has to be approved anew.\n\
+        "This is the state of fleet {old_fleet} from {age_h} hours ago, with a new ID and the same pin. The old \
+         fleet's tokens, user certificates and servers are no longer valid; each machine must be approved again.\n\
          Next: make sure that no server of the old fleet comes back, then: {}",
         config.start_command()
     );
@@ -54,12 +54,12 @@ pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
 
 async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
     if config.server.id.is_some_and(|id| id.get() != FOUNDER) {
-        bail!("server.id must be {FOUNDER}, or left out: the server that restores is the first of a new fleet");
+        bail!("server.id must be {FOUNDER}, or unset: a restored server is the first server of a new fleet");
     }
     let directory = &config.server.data_dir;
     check_empty(directory)?;
     let key = seal_key::find(config, true, |path| {
-        tracing::warn!(path = %path.display(), "made a new seal key; keep a copy elsewhere: without it the data can't be opened");
+        tracing::warn!(path = %path.display(), "generated a new seal key; keep a copy elsewhere: without it the data can't be decrypted");
     })?;
     let (audit, enclosed) = (contents.audit.clone(), contents.snapshots.clone());
     let mut restored = restore_fleet::make(contents, &key, FOUNDER, now_ms())?;
@@ -93,7 +93,7 @@ fn put_snapshots(config: &Config, state: &State, enclosed: &[Enclosed]) {
             let Some(found) = enclosed.iter().find(|it| it.sha256 == content.sha256) else { continue };
             if let Err(err) = found.open().and_then(|from| store.disk().put(id, (content.bytes, content.sha256), from))
             {
-                tracing::error!(cluster = cluster.spec.name, %err, "its snapshot of etcd is not restored: keep the backup");
+                tracing::error!(cluster = cluster.spec.name, %err, "failed to restore the cluster's etcd snapshot; keep the backup");
             }
         }
     }
@@ -109,7 +109,7 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
         let name = entry.with_context(|| directory.display().to_string())?.file_name();
         if name != LOST_AND_FOUND {
             bail!(
-                "{} is not empty (it has {:?}), and a restore never mixes with what is there: name an empty one with --data-dir",
+                "{} is not empty (it contains {:?}): restore needs an empty directory; choose one with --data-dir",
                 directory.display(),
                 name
             );

@@ -40,12 +40,14 @@ impl Survivor {
         crate::logging::start(&config.log, None)?;
         let directory = &config.server.data_dir;
         check_user(directory)?;
-        let identity = Identity::read(directory)?.with_context(|| format!("{} is no server's", directory.display()))?;
+        let identity = Identity::read(directory)?
+            .with_context(|| format!("{} is not a server's data directory", directory.display()))?;
         let id = identity.membership().context("this server never belonged to a fleet")?.server;
         let mut own = identity.open(seal_key::find(&config, false, |_| ())?)?.own;
         own.before = seal_key::before(&config)?;
         let log = Stopped::<State>::open(Options::new(directory, id)).await?;
-        let fleet = log.read(|state| state.fleet.clone()).context("its log ends before the fleet was founded")?;
+        let fleet =
+            log.read(|state| state.fleet.clone()).context("this server's log ends before the fleet was created")?;
         match keyring::open(&fleet, &own, id, now_ms()) {
             Ok(Some(keys)) => {
                 let history = History::open(&history::directory(directory, fleet.id.as_str()));
@@ -54,7 +56,8 @@ impl Survivor {
             Ok(None) => {
                 log.close().await;
                 bail!(
-                    "server {id} is a learner: it never had the data keys, without which nobody can go on. Use a server that voted, or a backup"
+                    "server {id} is a learner: it does not have the data keys needed for recovery. Use a voter's \
+                     disk or a backup"
                 )
             }
             Err(error) => {

@@ -117,9 +117,8 @@ fn lines_that_are_out(state: &State, cluster: &ClusterId) -> Option<String> {
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.line_name().is_some());
     let names: Vec<&str> = lines.filter_map(|token| Some(token.purpose.line_name()?.as_str())).collect();
-    (!names.is_empty()).then(|| {
-        format!("join lines that were printed before name the old endpoint; print them again for {}", names.join(", "))
-    })
+    (!names.is_empty())
+        .then(|| format!("existing join commands use the old endpoint; print them again for {}", names.join(", ")))
 }
 
 /// Returns a note if another cluster has the same endpoint, which usually means that the cluster
@@ -128,7 +127,8 @@ fn others_there(state: &State, endpoint: &str) -> Option<String> {
     let mut there = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
     let other = &there.next()?.spec.name;
     Some(format!(
-        "cluster {other} has the same endpoint: if this is meant to be that one, delete this one again and write metadata.name: {other}"
+        "cluster {other} has the same endpoint: if you meant to update it, delete this new cluster and set \
+         metadata.name: {other}"
     ))
 }
 

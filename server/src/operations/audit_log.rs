@@ -25,7 +25,7 @@ pub async fn keep(server: Server) {
             Err(error) if error.to_string() == last_error => {}
             Err(error) => {
                 last_error = error.to_string();
-                tracing::error!(error = last_error, "the audit log on this server's disk is behind; trying on");
+                tracing::error!(error = last_error, "failed to update the audit log on this server's disk; retrying");
             }
         }
         tokio::time::sleep(LOOK).await;
@@ -72,7 +72,7 @@ async fn catch_up(server: &Server) -> io::Result<()> {
         let (new, is_other) =
             server.ledger.read(|state| (page(state, sequence), is_of_another_log(state, last.as_ref())));
         if is_other {
-            tracing::error!("the audit log on this server's disk is not that of its fleet; it is written anew");
+            tracing::error!("the audit log on this server's disk has diverged from the fleet's; rebuilding it");
             server.history.forget_audit_records()?;
             continue;
         }
@@ -120,7 +120,10 @@ async fn missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> 
         }
     }
     if let Some(why) = silent {
-        return Err(io::Error::other(format!("records after {} are missing here, and {why}", end.0)));
+        return Err(io::Error::other(format!(
+            "audit records after {} are missing and could not be fetched from {why}",
+            end.0
+        )));
     }
     tracing::error!(after = end.0, "records of the audit log are lost: no server has them");
     Ok(new)

@@ -54,7 +54,9 @@ pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(
         return Err(OperationError::invalid("ttl", "must be between 5 seconds and one hour"));
     }
     let request = CertificateRequest::parse(&csr).map_err(|error| OperationError::invalid("csr_der", error))?;
-    request.check_nameless().map_err(|_| OperationError::invalid("csr_der", "must name nobody"))?;
+    request
+        .check_nameless()
+        .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI name"))?;
     let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role).name);
     let now_ms = server.ledger.clock_ms();
     let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000);
@@ -85,7 +87,9 @@ pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(
 fn why_not(cluster: &Cluster) -> String {
     let name = &cluster.spec.name;
     if cluster.origin == Origin::Created && !cluster.initialised {
-        return format!("cluster {name} has no control plane yet; `muster get nodes` shows how far its machines are");
+        return format!(
+            "cluster {name} has no control plane yet; `muster get nodes` shows the progress of its machines"
+        );
     }
     format!(
         "Muster does not have the key of the CA of cluster {name}, so it can't sign a certificate for you. Ask the \

@@ -78,11 +78,12 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         lifetime.is_some_and(|lifetime| u128::from(now_ms) + lifetime.as_millis() > u128::from(not_after_ms))
     };
     if authority.is_some_and(|ca| outlives(ca.not_after_ms)) {
-        warnings.push("certificates that live for certificateValidityPeriod would outlive the authority that signs them, and end with it".into());
+        warnings
+            .push("certificates valid for certificateValidityPeriod would outlive their CA, and expire with it".into());
     }
     let missing = external_etcd_files(&cluster.spec.kubeadm);
     if let Some(files) = missing.filter(|_| !cluster.keys.contains_key(file::ETCD_CLIENT_KEY)) {
-        warnings.push(format!("etcd is outside of the cluster: each control plane must have {files} before it joins"));
+        warnings.push(format!("etcd is external: each control plane must have {files} before it joins"));
     }
     if KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|it| !link_rbac::is_possible(&it)) {
         warnings.push(
@@ -94,7 +95,7 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     }
     for pool in cluster.spec.pools.iter().filter(|pool| pool.firmware_keys) {
         warnings.push(format!(
-            "pool {}: root on a machine without a TPM can copy its lasting key (firmwareKeys)",
+            "pool {}: root on a machine without a TPM can copy its device key (firmwareKeys)",
             pool.name
         ));
     }
@@ -102,13 +103,15 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     warnings.extend(credentials_warning(cluster, now_ms));
     if cluster.manifests().is_some_and(|manifests| matches!(manifests.outcome, ManifestsOutcome::Failed(_))) {
         let name = &cluster.spec.name;
-        warnings.push(format!("its manifests could not be applied: `muster describe cluster {name}` says why"));
+        warnings.push(format!("its manifests could not be applied: see `muster describe cluster {name}`"));
     }
     if !cluster.workers_only.is_empty() {
         warnings.push(format!("only workers can be added: {}", cluster.workers_only));
     } else if !cluster.keys.contains_key("ca.key") {
         warnings.push(
-            "the CA's key is not here (external CA): control planes and kubelets must be signed elsewhere".into(),
+            "Muster does not have the CA key (external CA): control plane and kubelet certificates must be signed \
+             elsewhere"
+                .into(),
         );
     }
     if let Ok((_, Some(warning))) = KubernetesVersion::parse_supported(&cluster.spec.kubernetes.version) {
@@ -122,9 +125,14 @@ const SEPARATE: [(&str, &str, &str); 3] = [
     (
         file::CA_CRT,
         file::FRONT_PROXY_CA_CRT,
-        "every client's certificate can speak as the front proxy for any user, unless requestheader-allowed-names forbids it",
+        "every client certificate can act as the front proxy and impersonate any user, unless \
+         requestheader-allowed-names forbids it",
     ),
-    (file::CA_CRT, file::ETCD_CA_CRT, "every client of the cluster, each kubelet too, may read and write all of etcd"),
+    (
+        file::CA_CRT,
+        file::ETCD_CA_CRT,
+        "every client of the cluster, including each kubelet, may read and write all of etcd",
+    ),
     (file::FRONT_PROXY_CA_CRT, file::ETCD_CA_CRT, "the front proxy may read and write all of etcd"),
 ];
 
@@ -132,7 +140,7 @@ fn shared_authorities(cluster: &Cluster) -> impl Iterator<Item = String> + '_ {
     let pins = |name| cluster.certificates.iter().filter(move |ca| ca.name == name).flat_map(|ca| &ca.pins);
     let shared =
         SEPARATE.into_iter().filter(move |&(one, other, _)| pins(one).any(|pin| pins(other).any(|it| it == pin)));
-    shared.map(|(one, other, risk)| format!("{one} and {other} have the same authority: {risk}"))
+    shared.map(|(one, other, risk)| format!("{one} and {other} share a CA: {risk}"))
 }
 
 /// Time before a kubeconfig's client certificate expires at which a warning starts.
@@ -140,7 +148,7 @@ const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {
     let end_ms = cluster.credentials.as_ref()?.not_after_ms?;
-    let fix = format!("bring others with `muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
+    let fix = format!("replace it with `muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
     let left_ms = end_ms.saturating_sub(now_ms);
     match left_ms {
         0 => Some(format!("the kubeconfig's client certificate has expired: {fix}")),

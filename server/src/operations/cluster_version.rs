@@ -83,7 +83,7 @@ pub fn keep(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     (cluster.upkeep.has_followed && release(&file.kubernetes.version)? < release(is)?).then(|| {
         let said = std::mem::replace(&mut file.kubernetes.version, is.clone());
         format!(
-            "the file says {said}, but the cluster was upgraded, and its version stays {is}: write that into {FIELD}"
+            "the file says {said}, but the cluster was upgraded, and its version stays {is}: update {FIELD} to match"
         )
     })
 }
@@ -113,16 +113,17 @@ pub fn change(
     let problem = match observed(cluster) {
         Some(oldest) if Some(&oldest) == release(to).as_ref() => None,
         Some(oldest) if is > oldest => Some(format!(
-            "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to {is}` \
-             or `kubeadm upgrade` first (docs/upgrade-kubernetes.md). Muster then follows by itself",
+            "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to \
+             {is}` or `kubeadm upgrade` first (docs/upgrade-kubernetes.md). Muster then updates the version \
+             automatically",
             cluster.spec.name,
         )),
-        Some(oldest) => Some(format!("the cluster runs {oldest}, and Kubernetes is not downgraded")),
+        Some(oldest) => Some(format!("the cluster runs {oldest}, and Kubernetes cannot be downgraded")),
         None if is.minor() > was.minor() + 1 => Some(format!(
             "is {was}, and Kubernetes is upgraded one minor version at a time: v1.{}.x is next",
             was.minor() + 1
         )),
-        None if is.minor() < was.minor() => Some(format!("is {was}, and Kubernetes is not downgraded")),
+        None if is.minor() < was.minor() => Some(format!("is {was}, and Kubernetes cannot be downgraded")),
         None if already_applied => None,
         None => Some(format!(
             "is {was}, applying a file upgrades nothing, and no API server reports its version. If \
@@ -204,7 +205,7 @@ mod tests {
         let mut state = mk_running(&["v1.36.3"], &[]);
         state.clusters.get_mut(&CLUSTER.into()).unwrap().health.api_server_versions = by_name(&["v1.36.2"]);
         assert!(changed(&state, "v1.36.3").unwrap_err().contains("muster cluster upgrade prod --to v1.36.3"));
-        assert!(changed(&state, "v1.36.1").unwrap_err().contains("not downgraded"));
+        assert!(changed(&state, "v1.36.1").unwrap_err().contains("cannot be downgraded"));
     }
 
     #[test]
@@ -220,7 +221,10 @@ mod tests {
         let before = mk_running(&["v1.36.2", "v1.37.0"], &["v1.36.2"]);
         let refused = changed(&before, "v1.37.0").unwrap_err();
         assert!(refused.starts_with("spec.kubernetes.version: the cluster runs v1.36.2"), "{refused}");
-        assert!(refused.contains("kubeadm upgrade") && refused.contains("follows by itself"), "{refused}");
+        assert!(
+            refused.contains("kubeadm upgrade") && refused.contains("updates the version automatically"),
+            "{refused}"
+        );
         assert_eq!(lag(&before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
 
         let after = mk_running(&["v1.37.0", "v1.37.0"], &["v1.36.2"]);
@@ -228,7 +232,7 @@ mod tests {
         assert!(lags.contains("run v1.37.0, its file says v1.36.2"), "{lags}");
         let said = changed(&after, "v1.37.0").unwrap();
         assert!(said[0].starts_with("still to be upgraded: worker-") && said[0].ends_with("(v1.36.2)"), "{said:?}");
-        assert!(changed(&after, "v1.35.0").unwrap_err().contains("not downgraded"));
+        assert!(changed(&after, "v1.35.0").unwrap_err().contains("cannot be downgraded"));
     }
 
     /// Returns the version that `follow` picks, given the API server versions of managed control
@@ -268,6 +272,6 @@ mod tests {
         let unconfirmed = change(&state, &state.clusters[&CLUSTER.into()], "v1.36.9", false).unwrap_err();
         assert!(unconfirmed.to_string().contains("--already-applied"), "{unconfirmed}");
         assert!(changed(&state, "v1.38.0").unwrap_err().contains("v1.37.x is next"));
-        assert!(changed(&state, "v1.35.0").unwrap_err().contains("not downgraded"));
+        assert!(changed(&state, "v1.35.0").unwrap_err().contains("cannot be downgraded"));
     }
 }

@@ -116,7 +116,7 @@ async fn ready(spec: &ClusterSpec, pki: Pki, now_ms: u64) -> Result<Ready, Opera
                 None => ClusterPki::generate(algorithm, now_ms),
                 Some(lifetime) => ClusterPki::generate_for(algorithm, now_ms, lifetime.unwrap_or(u64::MAX)),
             });
-            let made = made.await.context("making the cluster's PKI")?.context("making the cluster's PKI")?;
+            let made = made.await.context("generating the cluster's PKI")?.context("generating the cluster's PKI")?;
             Ok(Ready { pki: made, origin: Origin::Created, kubeconfig: None, workers_only: String::new() })
         }
     }

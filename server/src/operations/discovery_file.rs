@@ -38,16 +38,16 @@ const RECORDED_OF_ONE_MAX: usize = 128;
 #[derive(Debug, thiserror::Error)]
 pub enum NoFile {
     /// The cluster does not exist, or the token is not a valid join command token of that cluster.
-    #[error("no such cluster, or no such token of it")]
+    #[error("unknown cluster or invalid token")]
     Unknown,
     /// This server has no data keys with which to decrypt the token.
     #[error(transparent)]
     NotAVoter(#[from] NotAVoter),
     /// The limit on downloads per minute has been reached.
-    #[error("too many machines ask in the same minute; try again in a minute")]
+    #[error("too many discovery requests; try again in a minute")]
     Busy,
     /// The record of the download could not be committed.
-    #[error("who gets the file can't be recorded now: {0}")]
+    #[error("cannot record the download: {0}")]
     Record(ProposeError),
     /// Stored data is corrupt. The details are in the server's log.
     #[error("internal error")]
@@ -162,6 +162,6 @@ impl DiscoveryFiles {
 const LOWEST: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 fn damaged(err: &anyhow::Error) -> NoFile {
-    tracing::error!(err = %format!("{err:#}"), "a discovery file can't be made");
+    tracing::error!(err = %format!("{err:#}"), "failed to build a discovery file");
     NoFile::Internal
 }

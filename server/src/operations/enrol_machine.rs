@@ -39,7 +39,7 @@ pub struct Claims {
 /// Generates a random 32-byte challenge for a machine to sign.
 pub fn nonce() -> anyhow::Result<[u8; 32]> {
     let mut nonce = [0; 32];
-    rand::fill(&mut nonce).map_err(|_| anyhow!("no randomness"))?;
+    rand::fill(&mut nonce).map_err(|_| anyhow!("the random number generator failed"))?;
     Ok(nonce)
 }
 

@@ -25,7 +25,7 @@ pub async fn view(server: &Server) -> Result<Status, NotHere> {
         Ok(Ok(progress)) => Ok(progress.seen_from(leader, own)),
         Ok(Err(leader)) => Err(NotHere { leader }),
         Err(error) => {
-            tracing::debug!(leader, %error, "the leader did not say how the group is doing");
+            tracing::debug!(leader, %error, "failed to fetch replication progress from the leader");
             Err(NotHere { leader: Some(leader) })
         }
     }
@@ -91,5 +91,7 @@ pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
         }
     };
     let waited = tokio::time::timeout(WITHIN, there).await;
-    waited.map_err(|_| OperationError::Timeout("the snapshot is not there yet; its disk may be slow".into()))
+    waited.map_err(|_| {
+        OperationError::Timeout("the Raft snapshot has not completed yet; the server's disk may be slow".into())
+    })
 }

@@ -20,7 +20,7 @@ pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
     let recipient = recipient(server, to)?;
     let mut sealed = BTreeMap::new();
     for epoch in keys.sealer.epochs() {
-        let key = keys.sealer.data_key(epoch).context("the sealer has the epochs it names")?;
+        let key = keys.sealer.data_key(epoch).context("the sealer has no data key for one of its epochs")?;
         sealed.insert(epoch, recipient.seal(server.fleet.as_str(), key)?);
     }
     server.ledger.propose(HandDataKeys { server: to, keys: sealed }).await?;
@@ -38,7 +38,7 @@ pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, Operation
     let known = server.ledger.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
     let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
     let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0)
-        .map_err(|_| OperationError::NotNow(format!("server {id} has not told its sealing key yet")))?;
+        .map_err(|_| OperationError::NotNow(format!("server {id} has not reported its sealing key yet")))?;
     Ok(Recipient { name: id.to_string(), sealing_key })
 }
 

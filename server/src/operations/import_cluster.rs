@@ -33,7 +33,8 @@ pub struct Import {
 }
 
 /// Hint on how to enable control plane joins for a cluster imported as workers-only.
-const AGAIN: &str = "to add control planes once that is mended, delete the cluster in Muster and import it again, best before machines join";
+const AGAIN: &str = "to add control planes after fixing that, delete the cluster in Muster and import it again, ideally before \
+     machines join";
 
 /// Creates the record of an imported cluster. Returns its ID and notes for the user about the
 /// cluster's current state. The notes are not stored, because Muster would not notice when their
@@ -74,7 +75,7 @@ pub async fn run(
 /// Fills in missing spec fields from the cluster, and rejects fields that contradict it.
 fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Result<(), OperationError> {
     let differs = |field: &str, own: &str, theirs: &str| {
-        OperationError::invalid(field, format!("is {own:?} here, but the cluster itself says {theirs:?}: leave it out"))
+        OperationError::invalid(field, format!("is {own:?} here, but {theirs:?} in the cluster: omit it"))
     };
     if let Some((written, version)) = found.configuration.there().zip(found.cluster_version()) {
         let endpoint = found.endpoint().unwrap_or_default();
@@ -104,7 +105,8 @@ fn settle(spec: &mut ClusterSpec, kubeconfig: &Kubeconfig, found: &Survey) -> Re
     }
     if own.version.is_empty() || found.runs_other_release(&own.version) {
         let problem = format!(
-            "must be given as the one that its API server runs, {}: the kubeconfig's user can't read it from ConfigMap kubeadm-config",
+            "must be set to the version that the API server runs, {}: the kubeconfig's user can't read it from \
+             ConfigMap kubeadm-config",
             word(&found.version)
         );
         return Err(OperationError::invalid(VERSION, problem));
@@ -125,11 +127,11 @@ fn judge(files: &PkiFiles, found: &Survey, spec: &ClusterSpec) -> Verdict {
     let mut needed = vec![file::FRONT_PROXY_CA_CRT];
     needed.extend((!spec.has_external_etcd()).then_some(file::ETCD_CA_CRT));
     if !has_keys {
-        verdict.workers_only.push("the keys of its PKI were not brought in, which a control plane needs".into());
+        verdict.workers_only.push("its PKI keys, which a control plane needs, were not imported".into());
         return verdict;
     }
     if let Some(name) = needed.into_iter().find(|name| !files.0.contains_key(*name)) {
-        verdict.workers_only.push(format!("its PKI was brought in without {name}, which a control plane needs"));
+        verdict.workers_only.push(format!("its PKI was imported without {name}, which a control plane needs"));
     }
     verdict.workers_only.extend(found.other_keys(&files.0));
     if !verdict.workers_only.is_empty() {
@@ -146,7 +148,8 @@ fn same_authority(state: &State, name: &str, files: &PkiFiles) -> Option<String>
     let mut others = state.clusters.values().filter(|cluster| cluster.spec.name != name);
     let other = &others.find(|cluster| cluster.certificates.iter().any(is_same))?.spec.name;
     Some(format!(
-        "cluster {other} has the same authority: either it is the same cluster, or each takes the other's administrators and nodes for its own"
+        "cluster {other} has the same CA: either it is the same cluster, or each trusts the other's administrators \
+         and nodes"
     ))
 }
 
@@ -157,7 +160,8 @@ fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), Operat
     if kubeconfig.is_of(&String::from_utf8_lossy(known)) {
         return Ok(());
     }
-    let problem = "its certificate-authority-data is not in the PKI's ca.crt: the two are of different clusters, or it has more authorities than ca.crt. Take admin.conf and the PKI from one control plane";
+    let problem = "its certificate-authority-data is not in the PKI's ca.crt: they are from different clusters, or it has \
+         more CAs than ca.crt. Take admin.conf and the PKI from the same control plane";
     Err(OperationError::invalid("kubeconfig", problem))
 }
 

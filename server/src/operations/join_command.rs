@@ -135,7 +135,8 @@ pub async fn run(
     // Read again: the certificate key may have been replaced while waiting for the token.
     let cluster = self::cluster(server, id)?;
     let record = server.ledger.read(|state| state.bootstrap_tokens.get(&token).cloned());
-    let record = record.ok_or_else(|| OperationError::NotNow(format!("token {token} was revoked meanwhile")))?;
+    let record =
+        record.ok_or_else(|| OperationError::NotNow(format!("token {token} was revoked during the request")))?;
     let by_token = order.discovery == Discovery::Token;
     let text = if !cluster.initialised || (by_token && configured::is_needed(&cluster, &record)) {
         configured::render(server, &cluster, &record)?
@@ -185,11 +186,14 @@ fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), 
         return configured::check(cluster, order);
     } else if order.discovery == Discovery::Token && is_closed(cluster) {
         format!(
-            "cluster-info of cluster {name} is not public (clusterInfo: closed, or its binding was removed), and kubeadm reads it \
-             without credentials when it discovers by token; --discovery https does without it, and so does a machine with an agent"
+            "cluster-info of cluster {name} is not public (clusterInfo: closed, or its binding was removed), but \
+             kubeadm's token discovery reads it anonymously; use --discovery https or a machine with an agent"
         )
     } else if role == Role::ControlPlane && !cluster.keys.contains_key("sa.key") {
-        format!("the keys of cluster {name} are not here, so kubeadm-certs can't be uploaded; import its whole PKI")
+        format!(
+            "Muster does not have the keys of cluster {name}, so kubeadm-certs can't be uploaded; import its whole \
+             PKI"
+        )
     } else {
         return Ok(());
     };
@@ -211,8 +215,8 @@ fn place(server: &Server, discovery: Discovery) -> Result<Option<&DiscoveryPlace
         (Discovery::Token, _) => Ok(None),
         (Discovery::Https | Discovery::HttpsEmbedded, Some(place)) => Ok(Some(place)),
         (Discovery::Https | Discovery::HttpsEmbedded, None) => Err(OperationError::NotNow(format!(
-            "server {} serves no discovery files over HTTPS: set `port` under [discovery] in its settings and start it again, or \
-             call a server that does",
+            "server {} serves no discovery files over HTTPS: set `port` under [discovery] in its settings and \
+             restart it, or call a server that does",
             server.id
         ))),
     }

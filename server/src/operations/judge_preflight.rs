@@ -32,8 +32,8 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     if report.clock_offset_ms.abs() > CLOCK_OFFSET_MAX_MS {
         let (seconds, how) = (report.clock_offset_ms / 1000, "`timedatectl set-ntp true`, or chrony");
         return format!(
-            "its clock is {seconds} s off the server's: certificates would not be valid; set up time synchronisation ({how}) on the \
-             one whose `date -u` is wrong"
+            "its clock is {seconds} s off the server's: certificates would not be valid; set up time \
+             synchronisation ({how}) on the host whose `date -u` is wrong"
         );
     }
     // The agent's own finding already blocks the machine, and is more specific.
@@ -57,7 +57,7 @@ pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterat
         return None;
     }
     let problem = in_a_subnet(cluster, node).or_else(|| shared(node, needs.api_address.parse().ok()?, attached))?;
-    Some(format!("{problem}. If this is intended, name {ADDRESS_CHECK} in ignorePreflightErrors"))
+    Some(format!("{problem}. If this is intended, add {ADDRESS_CHECK} to ignorePreflightErrors"))
 }
 
 fn claimed(node: &Node) -> Vec<IpAddr> {
@@ -88,9 +88,10 @@ fn shared<'a>(node: &Node, address: IpAddr, attached: impl Iterator<Item = &'a N
         let is_shared = theirs.contains(&address) && only_in(&theirs, &own).is_some();
         let better = only_in(&own, &theirs).filter(|_| is_shared)?;
         Some(format!(
-            "its etcd and API server would use {address}, and {} has that address too: list each control plane under \
-             `nodes` of its pool in the cluster file, with its `name` and an `address` of its own (here perhaps \
-             {better}), and `muster cluster apply` it. One that has joined with {address} must be set up again",
+            "its etcd and API server would use {address}, and {} has that address too: list each control plane \
+             under `nodes` of its pool in the cluster file, with its `name` and an `address` of its own (here \
+             perhaps {better}), and `muster cluster apply` it. A node that has joined with {address} must be set up \
+             again",
             other.label()
         ))
     })
@@ -110,7 +111,8 @@ fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
     }
     check_skew(&cluster, &kubeadm, &kubelet).map(|_| ()).map_err(|err| match err {
         SkewError::KubeletNewer { .. } | SkewError::ClusterTooOld { .. } => format!(
-            "{err}; install kubeadm and the kubelet in {cluster}, or it joins once all control planes are upgraded. If they are, set {FIELD} of the cluster file and `muster cluster apply --already-applied` it"
+            "{err}; install kubeadm and the kubelet in {cluster}, or wait until all control planes are upgraded. \
+             If they already are, set {FIELD} of the cluster file and `muster cluster apply --already-applied` it"
         ),
         SkewError::KubeletTooOld { .. } => format!("{err}: install both in the cluster's version, {cluster}"),
     })

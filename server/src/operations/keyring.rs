@@ -117,7 +117,7 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
     let crossing = crossing.map(|der| CertificateDer::from(der.0.clone())).collect();
     let mut pki = FleetPki::from_parts(fleet.id.as_str(), parts)?.with_crossing(crossing);
     if pki.is_due(now_ms) {
-        let sealed = fleet.keys.get("root").context("no key of the root")?;
+        let sealed = fleet.keys.get("root").context("no root CA key")?;
         pki = pki.renewed(&SecretBytes::from(Secret::FleetKey("root").open(&sealer, sealed)?), now_ms)?;
     }
     Ok(Some(Keys { sealer, pki, of: authorities_of(fleet) }))

@@ -65,7 +65,7 @@ fn add(content: &mut CsrContent, extension: &x509_parser::extensions::X509Extens
             GeneralName::DNSName(name) => content.dns_names.push((*name).to_owned()),
             GeneralName::IPAddress(bytes) => match address(bytes) {
                 Some(address) => content.addresses.push(address),
-                None => content.others.push("an address that is none".into()),
+                None => content.others.push("an invalid IP address".into()),
             },
             other => content.others.push(format!("name {other}")),
         }

@@ -23,7 +23,6 @@ pub(super) fn of_renewal(server: &Server, node: &NodeId, renewal: &Renewal) -> R
 }
 
 fn verify(proof: &LastingKeyProof, subject: Subject<'_>) -> Result<ProvedKey, SignError> {
-    let key =
-        proof.verify(subject).map_err(|_| SignError::Statement("the lasting key has not signed this".to_owned()))?;
+    let key = proof.verify(subject).map_err(|_| SignError::Statement("invalid device key signature".to_owned()))?;
     Ok(ProvedKey { key: Digest(*key.as_bytes()), in_firmware: proof.in_firmware })
 }

@@ -101,8 +101,10 @@ pub fn shown(login: &Login) -> anyhow::Result<LinkCredential> {
         Login::Token(token) => Ok(LinkCredential::Token(token.clone())),
         Login::Certificate { chain, key } => {
             let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>();
-            let chain = chain.ok().context("its client certificate can't be read")?;
-            let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes()).ok().context("its key can't be read")?;
+            let chain = chain.ok().context("cannot parse the kubeconfig's client certificate")?;
+            let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes())
+                .ok()
+                .context("cannot parse the kubeconfig's client key")?;
             Ok(LinkCredential::Certificate(TlsIdentity { chain, key }))
         }
     }

@@ -14,8 +14,8 @@ pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), Operation
         return Ok(());
     }
     Err(OperationError::NotNow(format!(
-        "you are operator {caller}, and this would end your own access. Type it as another administrator: root on another voter's host \
-         is one, and `muster operator add NAME --role administer --to FOLDER` with `muster context add NAME FOLDER` makes you one; \
-         --force does it all the same"
+        "this would revoke your own access as user {caller}. Run it as another administrator: root on another \
+         voter's host, or one that you create with `muster operator add NAME --role administer --to FOLDER` and \
+         `muster context add NAME FOLDER`; --force overrides this check"
     )))
 }

@@ -48,7 +48,7 @@ pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
     if answered == nonce {
         return Ok(());
     }
-    Err(SignError::Statement("the statement answers another challenge; start again".to_owned()))
+    Err(SignError::Statement("the signed statement has the wrong nonce; start again".to_owned()))
 }
 
 /// Verifies a proof. Checks everything that could prevent certificate issuance, before a token is
@@ -67,10 +67,10 @@ pub(super) fn verify(
         CertificateRequest::parse(asked.csr_der).and_then(|request| request.check_nameless().map(|()| request));
     let request = request.map_err(|err| SignError::Request(err.to_string()))?;
     if statement::verify_for(purpose, request.spki_der(), &proof.statement.0, &proof.signature.0).is_err() {
-        return Err(bad("the signature is not by the key of the certificate request"));
+        return Err(bad("the signature does not match the key of the certificate request"));
     }
     if SealingPublicKey::from_bytes(asked.sealing_key).is_err() {
-        return Err(bad("the sealing key is no X25519 public key"));
+        return Err(bad("the sealing key is not a valid X25519 public key"));
     }
     let token = proof.token.as_ref().map(|token| verify_token(token, purpose, &proof.statement.0)).transpose()?;
     Ok(ProvenIdentity { key: Digest(*request.pin().as_bytes()), token })
@@ -78,8 +78,8 @@ pub(super) fn verify(
 
 fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Result<(TokenId, Digest), SignError> {
     if token.id.is_empty() {
-        let message = "the token is malformed: it reads mst-<8 characters>-<32 characters>, of a-z and 0-9; copy the whole line \
-                       that `muster token create` (or `muster server token create`) printed";
+        let message = "the token is malformed: expected mst-<8 characters>-<32 characters>, using a-z and 0-9; copy the \
+             whole line that `muster token create` (or `muster server token create`) printed";
         return Err(SignError::Token(message.to_owned()));
     }
     let key = token.verify(purpose, statement).map_err(|err| SignError::Token(err.to_string()))?;
@@ -110,6 +110,6 @@ pub(super) async fn tell_of_misuse(server: &Server, ProvenIdentity { key, token 
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };
     if let Err(err) = server.ledger.propose(misuse).await {
-        tracing::warn!(%token, %err, "the misuse of a token was not recorded");
+        tracing::warn!(%token, %err, "failed to record token misuse");
     }
 }

@@ -58,8 +58,9 @@ pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(
         return Err(OperationError::NotNow(why));
     }
     Err(OperationError::NotNow(format!(
-        "without server {leaving} only {} of {} voters would answer, and {} are needed: bring the others back first, or \
-         remove those that are gone for good before it (`muster server list`); --force does it all the same",
+        "without server {leaving} only {} of {} voters would be reachable, and quorum needs {}: first bring the \
+         others back, or remove those that are permanently lost (`muster server list`); --force overrides this \
+         check",
         margin.answering,
         remaining.len(),
         margin.needed,
@@ -103,9 +104,9 @@ mod tests {
         let one_is_down = mk_status(1, [answers(1, Some(0)), answers(2, Some(9_000)), answers(3, Some(100))]);
         assert_eq!(refused(&one_is_down, 2), None, "the one that is down may go");
         let why = refused(&one_is_down, 3).unwrap();
-        assert!(why.contains("only 1 of 2 voters would answer, and 2 are needed"), "{why}");
+        assert!(why.contains("only 1 of 2 voters would be reachable, and quorum needs 2"), "{why}");
         let unheard = mk_status(1, [answers(1, Some(0)), answers(2, None), answers(3, Some(100))]);
-        assert!(refused(&unheard, 3).is_some(), "one that was never heard of is not counted on");
+        assert!(refused(&unheard, 3).is_some(), "a voter that never responded counts as unreachable");
     }
 
     #[test]

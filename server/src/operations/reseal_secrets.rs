@@ -28,7 +28,7 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
         }
         let keys = server.keys()?;
         if keys.sealer.epoch() != epoch {
-            return Err(OperationError::NotNow(format!("data key {epoch} is not open on this server yet")));
+            return Err(OperationError::NotNow(format!("data key {epoch} is not loaded on this server yet")));
         }
         let mut secrets = Vec::with_capacity(old.len());
         for (name, present) in old {
@@ -74,7 +74,7 @@ pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
         let Some(bytes) = copies.get(&server.id) else { return Ok(true) };
         let stored = StoredDataKey::from_bytes(&bytes.0).map_err(anyhow::Error::from)?;
         let copy = if stored.needs_the_key_before(own, &context, *epoch) {
-            let key = stored.open(own, &context, *epoch).context("opening a data key with the seal key from before")?;
+            let key = stored.open(own, &context, *epoch).context("decrypting a data key with the previous seal key")?;
             changed = true;
             Bytes(StoredDataKey::Wrapped(key.wrap(&own.seal, &context).map_err(anyhow::Error::from)?).to_bytes())
         } else {

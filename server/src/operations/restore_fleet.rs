@@ -61,8 +61,8 @@ pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) ->
 
 /// Issues new intermediate CAs under the backup's root CA, and returns them with the root's key.
 fn authorities(state: &State, old: &Sealer, id: &FleetId, now_ms: u64) -> anyhow::Result<(FleetPki, SecretBytes)> {
-    let fleet = state.fleet.as_ref().context("there is no fleet in it")?;
-    let sealed = fleet.keys.get("root").context("it has no key of the fleet's root")?;
+    let fleet = state.fleet.as_ref().context("the backup contains no fleet")?;
+    let sealed = fleet.keys.get("root").context("the backup has no root CA key")?;
     let root_key = SecretBytes::from(Secret::FleetKey("root").open(old, sealed)?);
     let root = Authority::from_parts(CertificateDer::from(fleet.root.0.clone()), &root_key)?;
     Ok((FleetPki::below(&root, id.as_str(), now_ms)?, root_key))

@@ -37,11 +37,11 @@ pub struct RotationStatus {
 /// progress.
 pub async fn run(server: &Server, request: Request) -> Result<(), OperationError> {
     let (keys, now_ms) = (server.keys()?, server.ledger.clock_ms());
-    let fleet = server.ledger.read(|state| state.fleet.clone()).context("the fleet was not founded")?;
+    let fleet = server.ledger.read(|state| state.fleet.clone()).context("the fleet has not been created")?;
     let revision = |role: &str| fleet.keys.get(role).map_or(1, |key| key.revision + 1);
-    let sealed = fleet.keys.get("root").context("no key of the root")?;
+    let sealed = fleet.keys.get("root").context("no root CA key")?;
     let root_key = SecretBytes::from(Secret::FleetKey("root").open(&keys.sealer, sealed)?);
-    let Successor { fleet: new, crossing } = keys.pki.successor(&root_key, now_ms).context("making authorities")?;
+    let Successor { fleet: new, crossing } = keys.pki.successor(&root_key, now_ms).context("generating the new CAs")?;
     let (intermediates, sealed) = super::found_fleet::stored(&new.pki, &new.root_key, &keys.sealer, revision)?;
     let (root, crossing) = (Bytes(new.pki.root().to_vec()), crossing.iter().map(|der| Bytes(der.to_vec())).collect());
     server.ledger.propose_for(request, RotateAuthorities { root, intermediates, keys: sealed, crossing }).await?;
@@ -58,15 +58,15 @@ pub async fn finish(server: &Server, request: Request, force: bool) -> Result<()
         let RotationStatus { servers_behind, nodes_behind: (nodes, names), .. } = standing(server).await?;
         if !servers_behind.is_empty() {
             let why = format!(
-                "servers {servers_behind:?} have not shown a certificate of the new authorities yet, and could not come back: start them, or remove \
-                 them"
+                "servers {servers_behind:?} have not presented a certificate from the new CAs yet, and would be \
+                 locked out: start or remove them"
             );
             return Err(OperationError::NotNow(why));
         }
         if nodes > 0 {
             let why = format!(
-                "{nodes} machines have not taken the new authorities over ({}): those that are off would need the new pin; --force ends it all \
-                 the same",
+                "{nodes} machines have not switched to the new CAs ({}): those that are offline would need the new \
+                 pin; --force finishes the rotation anyway",
                 names.join(", ")
             );
             return Err(OperationError::NotNow(why));

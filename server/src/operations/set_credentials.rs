@@ -25,11 +25,15 @@ pub async fn run(
     let cluster = server.ledger.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
     let invalid = |problem: String| OperationError::invalid("kubeconfig", problem);
     if cluster.origin != Origin::Imported {
-        return Err(invalid("Muster made this cluster, and certifies itself with its authority".into()));
+        return Err(invalid(
+            "not needed: Muster created this cluster, and issues its own credentials from the cluster's CA".into(),
+        ));
     }
     kubeconfig.check_dates(server.ledger.clock_ms()).map_err(|err| invalid(err.to_string()))?;
     if !kubeconfig.is_of(link_identity::authority(&cluster).unwrap_or_default()) {
-        return Err(invalid("its certificate-authority-data is not this cluster's: it is of another cluster".into()));
+        return Err(invalid(
+            "its certificate-authority-data is not this cluster's: it belongs to another cluster".into(),
+        ));
     }
     let revision = cluster.credentials.map_or(0, |credentials| credentials.secret.revision) + 1;
     let credentials = seal(&server.keys()?.sealer, id, revision, kubeconfig)?;

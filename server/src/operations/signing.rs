@@ -96,7 +96,7 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     let new_key = Digest(*request.pin().as_bytes());
     let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone(), lasting_key };
     match server.ledger.propose(command).await? {
-        0 => Err(Refusal::Locked("two different keys asked to succeed one generation".into()).into()),
+        0 => Err(Refusal::Locked("two different keys tried to renew the same key generation".into()).into()),
         next => Ok((next, new_key, renewal.csr)),
     }
 }
@@ -116,7 +116,7 @@ pub async fn payload(
     server.keys()?;
     let why = match sealed(server, node, (attempt, &step.id), sealing_key) {
         Ok(sealed) => return Ok(Some(sealed)),
-        Err(err) => format!("what this step needs can't be made: {err:#}"),
+        Err(err) => format!("cannot build this step's payload: {err:#}"),
     };
     tracing::error!(%node, step = %step.id, %why, "a step has failed");
     // The machine has received nothing, so it is still in the state that earlier steps left.

@@ -25,11 +25,12 @@ pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, Opera
     // The server that generates the key has seen it, so it must be a holder. If it is removed after
     // this check, the command is refused because the holders have changed.
     if !holders.contains(&server.ledger.status().id) {
-        let why =
-            "this server is not one of those that hold data keys from now on; another voter has to start the epoch";
+        let why = "this server will no longer hold data keys; another voter must start the new epoch";
         return Err(OperationError::NotNow(why.into()));
     }
-    let epoch = present.checked_add(1).ok_or_else(|| OperationError::NotNow("there is no further epoch".into()))?;
+    let epoch = present
+        .checked_add(1)
+        .ok_or_else(|| OperationError::NotNow("the data key epoch counter has overflowed".into()))?;
     let key = DataKey::generate(epoch).map_err(anyhow::Error::from)?;
     let seal =
         |id: u64| recipient(server, id).and_then(|to: Recipient| Ok((id, to.seal(server.fleet.as_str(), &key)?)));

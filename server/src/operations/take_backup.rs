@@ -34,7 +34,7 @@ pub async fn run(
         let snapshots = clusters.map(|cluster| (cluster.spec.name.clone(), cluster.snapshots.kept.clone())).collect();
         Ok((seal((&state, &server.history), &keys.sealer, index, &public)?, snapshots))
     });
-    sealed.await.context("putting the backup together")?
+    sealed.await.context("building the backup")?
 }
 
 /// Encrypts a backup to the key `public`. It contains `state` as of log entry `index`, the data
@@ -49,9 +49,9 @@ pub fn seal(
     public: &SealingPublicKey,
 ) -> Result<Archive, OperationError> {
     let audit = audit_log::all(state, history).context("reading the audit log")?;
-    let fleet = state.fleet.as_ref().context("the fleet was not founded")?;
+    let fleet = state.fleet.as_ref().context("the fleet has not been created")?;
     let data_keys = fleet.epochs.keys().map(|epoch| {
-        let closed = || format!("data key {epoch} is not open on this server yet; try again in a moment");
+        let closed = || format!("data key {epoch} is not loaded on this server yet; try again in a moment");
         sealer.data_key(*epoch).ok_or_else(|| OperationError::NotNow(closed()))
     });
     let data_keys = data_keys.collect::<Result<Vec<_>, _>>()?;
@@ -61,7 +61,7 @@ pub fn seal(
         index,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    let state = state.to_snapshot().context("the state")?;
+    let state = state.to_snapshot().context("serialising the state")?;
     Archive::new(public, &head, data_keys, &state, audit.as_bytes())
         .context("sealing the backup")
         .map_err(OperationError::Internal)

@@ -119,20 +119,21 @@ impl<'a> Inputs<'a> {
             |node: &&Node| !node.runs_at_least(version) && (!node.boots_its_version() || version == self.last());
         let planes = count(self.control_planes().filter(lacks).count());
         let source = if release.files.is_empty() { "their own packages and registry" } else { "the named files" };
-        let mut steps = vec![(format!("all machines get programs and images from {source}; nothing stops"), FETCH_S)];
+        let mut steps =
+            vec![(format!("download binaries and images on all machines from {source}; no downtime"), FETCH_S)];
         if !self.asked.no_snapshot && !self.cluster.spec.has_external_etcd() {
-            steps.push(("a snapshot of etcd: it is the only way back".to_owned(), SNAPSHOT_S));
+            steps.push(("take an etcd snapshot: it is the only way to roll back".to_owned(), SNAPSHOT_S));
         }
         let old = |release: &Release| match self.etcd_verdict(&release.version) {
             Some(EtcdVerdict::Old(members)) => Some((release.version.clone(), members)),
             _ => None,
         };
         if let Some((_, members)) = self.asked.releases.iter().find_map(old).filter(|(it, _)| *it == release.version) {
-            let text = format!("etcd goes to 3.5.26 on {}, one at a time: etcd 3.6 needs that", members.join(", "));
+            let text = format!("upgrade etcd to 3.5.26 on {}, one at a time: etcd 3.6 requires it", members.join(", "));
             steps.push((text, ETCD_S * count(members.len())));
         }
         if let Some(names) = listed(self.control_planes().filter(lacks).map(Node::label)) {
-            steps.push((format!("the control planes, one at a time: {names}"), CONTROL_PLANE_S * planes));
+            steps.push((format!("upgrade the control planes, one at a time: {names}"), CONTROL_PLANE_S * planes));
         }
         let mut kubelets = Vec::from_iter((planes > 0).then(|| "control planes one at a time".to_owned()));
         let mut seconds = KUBELET_S * planes;
@@ -144,7 +145,7 @@ impl<'a> Inputs<'a> {
             let reboots = self.of_pool(pool).filter(lacks).any(|node| node.facts.ephemeral_state);
             seconds = seconds.max(if reboots { REBOOT_S } else { KUBELET_S } * (1 + others.div_ceil(budget)));
         }
-        steps.push((format!("drains and kubelets, side by side: {}", kubelets.join("; ")), seconds));
+        steps.push((format!("drain nodes and upgrade kubelets, in parallel: {}", kubelets.join("; ")), seconds));
         steps.into_iter().map(|(text, seconds)| (release.version.clone(), text, seconds)).collect()
     }
 }

@@ -163,7 +163,7 @@ mod tests {
         record(&mut state, 1, "old");
         record(&mut state, 2, "b");
         assert_eq!(places.urls(&state, 1).operators, ["https://new:9445", "https://b:9445"]);
-        assert_eq!(places.urls(&state, 2).operators[0], "https://old:9445", "the others hear of it by the log");
+        assert_eq!(places.urls(&state, 2).operators[0], "https://old:9445", "other servers use the recorded address");
     }
 
     #[test]

@@ -181,12 +181,12 @@ pub fn parse_piece(
     (offset, done, sha256): (u64, bool, Digest),
     attachments: Vec<Vec<u8>>,
 ) -> Result<(SnapshotMeta, Vec<u8>), Malformed> {
-    let damaged = || Malformed::wrong("a piece of a snapshot", "is damaged: its checksum does not fit");
+    let damaged = || Malformed::wrong("the snapshot chunk", "is corrupt: checksum mismatch");
     let [meta, data] = attachments.try_into().map_err(|_| damaged())?;
     if checksum(offset, done, &meta, &data) != sha256 {
         return Err(damaged());
     }
-    let meta = codec::parse_meta(&meta).map_err(|error| Malformed::wrong("the description of a snapshot", error))?;
+    let meta = codec::parse_meta(&meta).map_err(|error| Malformed::wrong("the snapshot metadata", error))?;
     Ok((meta, data))
 }
 

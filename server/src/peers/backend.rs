@@ -56,10 +56,10 @@ pub enum SignError {
     #[error("{0}")]
     Unavailable(String),
     /// The state has changed, and there is no longer anything to release to the node.
-    #[error("there is nothing to release to it")]
+    #[error("there is nothing to release to this node")]
     Moved,
     /// An internal error on the voter. Its log has the details.
-    #[error("the voter could not do this; its log says why")]
+    #[error("internal error on the voter; see its log for details")]
     Failed,
 }
 

@@ -203,18 +203,18 @@ impl Client {
         };
         connection.figures().record(call, sent_bytes, outcome);
         // If the response cannot be parsed, the peer runs another release or is broken.
-        let unknown = |_| TransportError::Unreachable("its answer is not one this program knows".to_owned());
+        let unknown = |_| TransportError::Unreachable("cannot decode the response".to_owned());
         serde_json::from_slice(&answered?.json).map_err(unknown)
     }
 
     fn connection(&self, ask: &Ask, to: ServerId, peer: &Peer) -> Result<(Arc<Connection>, Envelope), TransportError> {
         let unreachable = |why: &str| TransportError::Unreachable(why.to_owned());
         if matches!(ask, Ask::Raft(_)) && !self.inner.access.allows(to) {
-            return Err(unreachable("it has not answered the announcement of the server that calls it"));
+            return Err(unreachable("it has not yet answered the caller's start announcement"));
         }
         let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet"))?;
         if credentials.id == to && !matches!(ask, Ask::ConfirmStart(..)) {
-            return Err(TransportError::Refused("a server does not call itself".to_owned()));
+            return Err(TransportError::Refused("a server cannot send requests to itself".to_owned()));
         }
         // Requests about a start go to exactly the given address, even if the server is known to
         // have moved.

@@ -101,7 +101,7 @@ impl Connection {
         match settled.as_deref() {
             Ok(State::Established(up)) => Ok(up.clone()),
             Ok(State::Down { why, .. }) => Err(why.clone()),
-            Ok(State::Dialling) | Err(_) => Err("the connection is being made".into()),
+            Ok(State::Dialling) | Err(_) => Err("still connecting".into()),
         }
     }
 

@@ -32,7 +32,7 @@ const WINDOW_BYTES: u32 = 1024 * 1024;
 /// The error when a connection is already closed at its first use. A server that rejects a
 /// certificate does so after the handshake.
 const HUNG_UP: &str =
-    "it ended the connection at once: it may not take this server's certificate; compare the clocks of both";
+    "the peer closed the connection immediately: it may have rejected this server's certificate; compare both clocks";
 
 /// This server's identity towards its peers, and how it verifies them.
 #[derive(Clone, Debug)]
@@ -137,7 +137,7 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
 /// Returns the reason if no server of this fleet responds there.
 pub(super) async fn identify(peer: &Peer, credentials: &Credentials) -> Result<ServerId, String> {
     let server = shown(&secure(peer, credentials.servers.get(), credentials).await?)?;
-    server.spiffe.id().parse().map_err(|_| format!("its certificate names {}, which is no server", server.spiffe))
+    server.spiffe.id().parse().map_err(|_| format!("its certificate names {}, which is not a server", server.spiffe))
 }
 
 fn shown(stream: &TlsStream<TcpStream>) -> Result<muster_trust::Peer, String> {
@@ -170,7 +170,7 @@ pub(super) fn chain(error: &(dyn StdError + 'static)) -> String {
         return match refused {
             // This text is also shown on other machines, so it does not say "this machine's clock".
             VerifyError::NotYetValid { now_s, not_before_s } => format!(
-                "its certificate begins in {} only: the clock of its machine is ahead, or that of the machine which calls it is behind",
+                "its certificate is not valid for another {}: its clock is ahead, or the caller's clock is behind",
                 humantime::format_duration(Duration::from_secs(not_before_s.saturating_sub(now_s)))
             ),
             refused => refused.to_string(),
@@ -178,7 +178,8 @@ pub(super) fn chain(error: &(dyn StdError + 'static)) -> String {
     }
     let words = in_one_line(error);
     if words.contains("CertificateExpired") {
-        return "it does not take this server's certificate for its dates: look at the clock of its machine".to_owned();
+        return "the peer rejects this server's certificate as expired or not yet valid: check the peer's clock"
+            .to_owned();
     }
     words
 }

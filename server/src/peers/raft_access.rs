@@ -125,9 +125,9 @@ mod tests {
         access.accepted_by(2);
         (2..=3).for_each(|peer| access.called_by(peer));
         assert_eq!(access.unconfirmed(), BTreeSet::from([3]));
-        assert!(!access.allow(&BTreeSet::from([2])), "nobody would ask server 3 any more");
+        assert!(!access.allow(&BTreeSet::from([2])), "server 3 would never be asked");
         assert!(access.allow(&BTreeSet::from([2, 3])));
         access.called_by(4);
-        assert_eq!(access.unconfirmed(), BTreeSet::from([3]), "it passes");
+        assert_eq!(access.unconfirmed(), BTreeSet::from([3]), "a later caller needs no confirmation");
     }
 }

@@ -92,7 +92,7 @@ impl<M: Machine> PeerService for PeerServer<M> {
             return Err(Status::permission_denied("only a voter may claim a tunnel"));
         }
         let idle = self.sessions.claim_tunnel(&asked.node.as_str().into()).await;
-        let idle = idle.ok_or_else(|| Status::not_found("that node offers no tunnel to this server"))?;
+        let idle = idle.ok_or_else(|| Status::not_found("the node has no idle tunnel to this server"))?;
         let (sender, frames) = tunnel::channel();
         tokio::spawn(
             self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))),
@@ -136,7 +136,7 @@ impl<M: Machine> PeerServer<M> {
                 let place = address(envelope);
                 let judged = self.judge(from, &announcement, &place).await;
                 let generation = announcement.start.generation;
-                tracing::info!(from, at = place.address, generation, ?judged, "a server has started");
+                tracing::info!(from, at = place.address, generation, ?judged, "peer announced its start");
                 said(&(judged, self.places()))
             }
             Ask::ConfirmStart(start, at) => {
@@ -218,13 +218,15 @@ impl<M: Machine> PeerServer<M> {
         let votes = self.member(from)?.votes;
         // Only users trigger these requests, and a learner serves no users.
         if !votes && matches!(ask, MemberAsk::HandOver(_) | MemberAsk::ReadLog(_)) {
-            return Err(Status::permission_denied(format!("server {from} does not vote: no operator asks through it")));
+            return Err(Status::permission_denied(format!(
+                "server {from} does not vote, so it cannot send requests on behalf of users"
+            )));
         }
         match ask {
             MemberAsk::Snapshot(ask) => said(&self.backend.snapshot(from, ask).await),
             MemberAsk::Progress => said(&self.backend.progress()),
             MemberAsk::HandOver(next) => {
-                tracing::info!(from, next, "another server asks this one to step down");
+                tracing::info!(from, next, "peer requested a leadership transfer");
                 said(&self.backend.hand_over(next).await)
             }
             MemberAsk::ReadAudit(after) => match self.backend.audit_records(after).await {
@@ -245,13 +247,13 @@ impl<M: Machine> PeerServer<M> {
                 self.client.addresses().hint(from, address(envelope));
                 self.access.called_by(from);
             }
-            return Err(Status::unavailable("this server has only started, and was not accepted yet"));
+            return Err(Status::unavailable("this server is starting and has not been accepted by its peers yet"));
         }
         let start = envelope.and_then(|envelope| envelope.start);
         let start = start.ok_or_else(|| malformed(Malformed::wrong("the start", "is missing")))?;
         if !self.memory.hears(from, Start { generation: start.generation, number: start.number }) {
             self.tell_of_copy(from, address(envelope));
-            return Err(Status::new(START_IS_OVER, format!("another process runs as server {from} since")));
+            return Err(Status::new(START_IS_OVER, format!("another process has replaced this one as server {from}")));
         }
         Ok(())
     }
@@ -312,11 +314,14 @@ impl<M: Machine> PeerServer<M> {
             return Err(Status::permission_denied("the message is for another fleet"));
         }
         if caller.id() != from.to_string() {
-            let why = format!("the certificate is server {}'s, the message says it is from server {from}", caller.id());
+            let why = format!(
+                "the certificate is for server {}, but the message claims to be from server {from}",
+                caller.id()
+            );
             return Err(Status::permission_denied(why));
         }
         if *to != self.id {
-            let why = format!("the message is for server {to}, this is server {}", self.id);
+            let why = format!("the message is for server {to}, but this is server {}", self.id);
             return Err(Status::failed_precondition(why));
         }
         Ok(*from)
@@ -328,7 +333,7 @@ impl<M: Machine> PeerServer<M> {
         if standing.member && !standing.removed {
             return Ok(standing);
         }
-        Err(Status::permission_denied(format!("server {from} is no member of this fleet's group")))
+        Err(Status::permission_denied(format!("server {from} is not a member of this fleet's Raft group")))
     }
 }
 

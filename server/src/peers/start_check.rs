@@ -69,7 +69,7 @@ pub enum Refused {
     #[error("this server was removed from the fleet")]
     Removed,
     /// The server's binary is too old to apply the current log.
-    #[error("the fleet's state has version {in_force}, and this program knows {knows} at most")]
+    #[error("the fleet's state has version {in_force}, but this binary supports up to {knows}")]
     ProgramTooOld {
         /// The newest state version that the binary supports.
         knows: Version,
@@ -78,7 +78,8 @@ pub enum Refused {
     },
     /// The server has lost log entries that it acknowledged.
     #[error(
-        "this server has lost what it acknowledged: its log ends at {ends_at}, but a peer saw it acknowledge {acknowledged}"
+        "this server has lost acknowledged Raft entries: its log ends at {ends_at}, but a peer saw it acknowledge \
+         {acknowledged}"
     )]
     LostLog {
         /// The index of the server's last entry, or 0 if it has none.
@@ -88,7 +89,8 @@ pub enum Refused {
     },
     /// The server has lost a vote that it cast.
     #[error(
-        "this server has lost what it promised: its vote is of term {term}, but a peer saw it vote otherwise in term {given}"
+        "this server has lost a Raft vote: its stored vote is from term {term}, but a peer saw a different vote in \
+         term {given}"
     )]
     LostVote {
         /// The term of the server's stored vote, or 0 if it has none.
@@ -98,7 +100,8 @@ pub enum Refused {
     },
     /// The data directory is a copy, or was restored from one.
     #[error(
-        "this server's data is a copy or was set back: it says that it starts for the {generation}. time, but a peer knows of its {known}. start"
+        "this server's data is a copy or was rolled back: its start count is {generation}, but a peer has already \
+         seen start {known}"
     )]
     StaleGeneration {
         /// The generation (start count) that the server reported.
@@ -119,15 +122,17 @@ impl Refused {
     /// Returns the recovery instructions for the administrator of server `id`.
     #[must_use]
     pub fn advice(&self, id: ServerId) -> String {
-        let again = "wipe its data directory and bring it in as a new one with `muster server join`";
+        let again = "wipe its data directory and add it as a new server with `muster server join`";
         match self {
             Self::Running { address } => {
                 format!("if this machine is the copy, {again}; if it is the original, stop muster at {address} first")
             }
             Self::ProgramTooOld { .. } => {
-                "install the program that the other servers run (`muster server list`), or a later one, and start it again".into()
+                "install the release that the other servers run (`muster server list`), or a later one, and start \
+                 it again"
+                    .into()
             }
-            Self::Removed => format!("an id is never used again: {again}"),
+            Self::Removed => format!("server ids are never reused: {again}"),
             Self::LostLog { .. } | Self::LostVote { .. } | Self::StaleGeneration { .. } => {
                 format!(
                     "if it is the only voter, keep its data and read \"The data went back in time\" in docs/operations.md; otherwise \

@@ -28,7 +28,7 @@ pub(super) fn slow_phase(machines: u32) -> Option<(Duration, Duration)> {
 
 /// Waits until the dashboard is opened or Enter is pressed, for at most [`BEGIN_AFTER`].
 pub(super) async fn wait(pages: &RehearsalPages) {
-    eprintln!("It begins when you have opened the page or pressed Enter, or in {} s.", BEGIN_AFTER.as_secs());
+    eprintln!("The demo starts when you open the page or press Enter, or in {} s.", BEGIN_AFTER.as_secs());
     // Avoid tokio's stdin: a pending read would block runtime shutdown.
     let (pressed, enter) = tokio::sync::oneshot::channel();
     std::thread::spawn(move || pressed.send(stdin().read_line(&mut String::new())));

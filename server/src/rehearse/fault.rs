@@ -28,7 +28,7 @@ pub(super) async fn strike(
         return Ok(format!("all of them restarted after {at:.1} s"));
     }
     // On a busy host, an election may be in progress.
-    let old = first(session, Kind::Status, "a server leads", |item| led_after(0, item)).await?;
+    let old = first(session, Kind::Status, "a leader", |item| led_after(0, item)).await?;
     let (verb, done, frozen) = if fault == Fault::LeaderKilled {
         servers.kill(old.leader_id)?;
         ("Killed", "killed", None)
@@ -36,12 +36,12 @@ pub(super) async fn strike(
         ("Froze", "frozen", Some(servers.freeze(old.leader_id)?))
     };
     let (began, at) = (Instant::now(), progress.mark(&format!("leader {done}")));
-    progress.say(&format!("{verb} server {}, which led in term {}.", old.leader_id, old.raft_term));
+    progress.say(&format!("{verb} server {}, the leader in term {}.", old.leader_id, old.raft_term));
     let struck = format!("The demo has {done} the leader, server {}, on purpose.", old.leader_id);
     progress.tell_pages(&struck);
-    let new = first(session, Kind::Status, "another server leads", |item| led_after(old.raft_term, item)).await?;
+    let new = first(session, Kind::Status, "a new leader", |item| led_after(old.raft_term, item)).await?;
     let gap = began.elapsed().as_secs_f64();
-    progress.say(&format!("Server {} leads in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
+    progress.say(&format!("Server {} became leader in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
     progress.tell_pages(&format!("{struck} Server {} took over {gap:.1} s later.", new.leader_id));
     drop(frozen);
     Ok(format!("the leader was {done} after {at:.1} s"))

@@ -73,7 +73,7 @@ pub(super) struct EnrolmentEndpoint {
 impl EnrolmentEndpoint {
     pub(super) fn new(urls: &[String], pin: &str) -> anyhow::Result<Self> {
         let servers = urls.iter().map(|url| url.parse()).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { servers, pin: pin.parse().context("the pin of the fleet root")? })
+        Ok(Self { servers, pin: pin.parse().context("invalid pin of the fleet's root CA")? })
     }
 }
 
@@ -159,12 +159,12 @@ impl Machines {
         let why: &dyn Display = &tokio::select! {
             outcome = work => return outcome,
             Some(ended) = self.running.join_next() => match ended {
-                Ok(Ok(())) => "without being told to".to_owned(),
+                Ok(Ok(())) => "no stop was requested".to_owned(),
                 Ok(Err(error)) => format!("{error:#}"),
                 Err(error) => error.to_string(),
             },
         };
-        bail!("a machine's agent ended: {why}")
+        bail!("a simulated machine's agent exited: {why}")
     }
 }
 

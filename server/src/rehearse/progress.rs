@@ -56,7 +56,9 @@ pub(super) async fn first<T>(
             }
         }
     };
-    timeout(STANDSTILL, Box::pin(watching)).await.map_err(|_| too_slow(format!("{what}: not within {STANDSTILL:?}")))?
+    timeout(STANDSTILL, Box::pin(watching))
+        .await
+        .map_err(|_| too_slow(format!("timed out after {STANDSTILL:?} waiting for {what}")))?
 }
 
 /// Returns whether at least half of the machines have started to join.
@@ -98,7 +100,7 @@ impl<'a> Progress<'a> {
             let next = Box::pin(watch.next(self.session, Patience::Endless));
             let update = timeout(STANDSTILL.saturating_sub(moved.elapsed()), next).await;
             let Ok(update) = update else {
-                bail!(too_slow(format!("nothing has moved for {STANDSTILL:?}: {}", self.histogram())))
+                bail!(too_slow(format!("no progress for {STANDSTILL:?}: {}", self.histogram())))
             };
             if let Update::Put(_, item) = update?
                 && let Item::Status(status) = *item

@@ -35,15 +35,21 @@ impl Report {
     pub(super) fn nothing_was_lost(&mut self, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {
-            let node = now.get(old.id.as_str()).with_context(|| format!("{} is lost", old.name))?;
+            let node =
+                now.get(old.id.as_str()).with_context(|| format!("node {} was lost after the fault", old.name))?;
             let entered = |node: &Node| -> Vec<(i32, u64)> {
                 node.timeline.iter().map(|span| (span.phase, span.entered_unix_ms)).collect()
             };
-            ensure!(entered(node).starts_with(&entered(old)), "{} has another past than before", old.name);
-            ensure!(node.attempt <= 1, "{} had to begin anew", old.name);
+            ensure!(
+                entered(node).starts_with(&entered(old)),
+                "the phase history of {} changed after the fault",
+                old.name
+            );
+            ensure!(node.attempt <= 1, "{} had to restart its join", old.name);
         }
         self.nothing_lost = Some(format!(
-            "Nothing was lost: all {} machines that were known by then are, with what they had done, and each is in its first attempt.",
+            "Nothing was lost: all {} machines enrolled before the fault kept their progress and are on their \
+             first attempt.",
             before.len()
         ));
         Ok(())
@@ -62,18 +68,14 @@ impl Report {
             let (median, longest) = (spans[spans.len() / 2], spans[spans.len() - 1]);
             println!("{phase:<22} {:>8} {:>8.2}s {:>8.2}s", spans.len(), seconds(median), seconds(longest));
         }
-        println!("\n{total} of {total} Ready (rehearsed: everything is real but the kubeadm call)");
-        println!("{:<48} {:>9.2} s", "from the first power on to the last Ready", took.as_secs_f64());
+        println!("\n{total} of {total} Ready (only the kubeadm call is simulated)");
+        println!("{:<48} {:>9.2} s", "time from first power-on to last Ready", took.as_secs_f64());
         if let (Some(before), Some(after)) = (self.before, usage) {
             let each = each(after.processor.saturating_sub(before.processor), total);
-            println!(
-                "{:<48} {:>9.2} ms",
-                "processor time of the servers for each machine",
-                each.as_secs_f64() * 1000.0
-            );
+            println!("{:<48} {:>9.2} ms", "server CPU time per machine", each.as_secs_f64() * 1000.0);
             if let (Some(before), Some(after)) = (before.memory, after.memory) {
                 let kibibytes = after.saturating_sub(before) / 1024 / total.max(1) as u64;
-                println!("{:<48} {kibibytes:>9} KiB", "memory of the servers for each machine");
+                println!("{:<48} {kibibytes:>9} KiB", "server memory per machine");
             }
         }
         if let Some(sentence) = &self.nothing_lost {
@@ -121,7 +123,7 @@ fn took_ms(node: &Node) -> u64 {
     end.saturating_sub(start)
 }
 
-#[expect(clippy::cast_precision_loss, reason = "for a person's eyes")]
+#[expect(clippy::cast_precision_loss, reason = "only for display")]
 fn seconds(ms: u64) -> f64 {
     ms as f64 / 1000.0
 }

@@ -102,7 +102,7 @@ impl Drop for Servers {
 impl Servers {
     /// Creates an empty set of servers that store their files under `home`.
     pub(super) fn new(home: &Path) -> anyhow::Result<Self> {
-        let program = std::env::current_exe().context("this program's own path")?;
+        let program = std::env::current_exe().context("failed to get the path of the current binary")?;
         Ok(Self { home: home.to_owned(), program, processes: Vec::new(), gone: Duration::ZERO })
     }
 
@@ -123,7 +123,7 @@ impl Servers {
         let file = self.founder_context_file();
         // The certificate is written last.
         let written = || context::current(&file).ok().filter(|context| context.certificate.exists());
-        self.until("the first server serves", written).await
+        self.until("the first server to start", written).await
     }
 
     /// Adds a server as an administrator would: creates a token, joins, approves the fingerprint
@@ -137,20 +137,20 @@ impl Servers {
         let endpoint = format!("https://127.0.0.1:{}", self.processes[0].ports.enrolment);
         let mut join = self.command(&folder);
         join.args(["server", "join", &endpoint, "--ca", pin, "--token-file"]).arg(&file).arg("--config").arg(&config);
-        let mut join = ChildGuard(join.spawn().context("`muster server join` can't be started")?);
+        let mut join = ChildGuard(join.spawn().context("failed to start `muster server join`")?);
         let server =
-            wait_for(session, "a server asks to join", |server| server.state() == ServerState::Pending).await?;
+            wait_for(session, "a server's join request", |server| server.state() == ServerState::Pending).await?;
         approve(session, &server).await?;
         let ended = self.ended(&mut join.0).await?;
-        ensure!(ended.success(), "`muster server join` ended with {ended}; see {}", log(&folder).display());
+        ensure!(ended.success(), "`muster server join` exited with {ended}; see {}", log(&folder).display());
         let mut serve = self.command(&folder);
         serve.arg("serve").arg("--config").arg(&config);
-        let child = serve.spawn().context("`muster serve` can't be started")?;
+        let child = serve.spawn().context("failed to start `muster serve`")?;
         self.processes.push(Process { id: server.id, ports, child, killed: false });
         let promote = ServerRequest { request_id: request_id(), server: server.id };
         session.call(async |mut client| client.promote_server(promote.clone()).await).await?;
         let is_voter = |other: &Server| other.id == server.id && other.role == "voter" && other.has_data_keys;
-        wait_for(session, "the server votes", is_voter).await?;
+        wait_for(session, "the server to become a voter", is_voter).await?;
         Ok(())
     }
 
@@ -218,7 +218,7 @@ impl Servers {
         for process in self.processes.iter_mut().filter(|process| !process.killed) {
             if let Some(status) = process.child.try_wait()? {
                 let log = log(&self.home.join(format!("server-{}", process.id)));
-                bail!("server {} ended with {status}; its log: {}", process.id, tail(&log));
+                bail!("server {} exited with {status}; its log: {}", process.id, tail(&log));
             }
         }
         Ok(())
@@ -244,7 +244,7 @@ impl Servers {
         let (config, ports) = self.prepare(number)?;
         let mut serve = self.command(&self.home.join(format!("server-{number}")));
         serve.arg("serve").arg("--config").arg(config);
-        let child = serve.spawn().context("`muster serve` can't be started")?;
+        let child = serve.spawn().context("failed to start `muster serve`")?;
         self.processes.push(Process { id: number as u64, ports, child, killed: false });
         Ok(())
     }
@@ -268,7 +268,7 @@ impl Servers {
 
     /// Returns a command that runs the current binary with its output in the server's log and
     /// without the caller's `MUSTER_*` variables.
-    #[expect(clippy::disallowed_methods, reason = "a child must not take the caller's settings for its own")]
+    #[expect(clippy::disallowed_methods, reason = "the child must not inherit the caller's settings")]
     fn command(&self, folder: &Path) -> Command {
         let mut command = Command::new(&self.program);
         for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("MUSTER_")) {
@@ -289,13 +289,16 @@ impl Servers {
                 return Ok(found);
             }
             self.check()?;
-            ensure!(Instant::now() < deadline, super::too_slow(format!("{what}: not within {STEP_WITHIN:?}")));
+            ensure!(
+                Instant::now() < deadline,
+                super::too_slow(format!("timed out after {STEP_WITHIN:?} waiting for {what}"))
+            );
             sleep(LOOK_AGAIN).await;
         }
     }
 
     async fn ended(&mut self, child: &mut Child) -> anyhow::Result<ExitStatus> {
-        self.until("the join ends", || child.try_wait().ok().flatten()).await
+        self.until("`muster server join` to exit", || child.try_wait().ok().flatten()).await
     }
 }
 
@@ -317,7 +320,7 @@ impl Ports {
             (0..5).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect::<Result<_, _>>()?;
         let ports =
             sockets.iter().map(|socket| Ok(socket.local_addr()?.port())).collect::<anyhow::Result<Vec<u16>>>()?;
-        let [enrolment, nodes, operators, peers, http] = ports[..] else { bail!("five sockets have five ports") };
+        let [enrolment, nodes, operators, peers, http] = ports[..] else { bail!("expected 5 ports from 5 sockets") };
         Ok(Self { enrolment, nodes, operators, peers, http })
     }
 }

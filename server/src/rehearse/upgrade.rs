@@ -71,12 +71,13 @@ impl Upgrade<'_> {
                 said = Instant::now();
             }
             if let Some(wait) = now.waits.iter().find(|wait| is_blocked && wait.contains("allows no eviction")) {
-                self.progress.say(&format!("{wait}. The demo lets that Pod go."));
+                self.progress.say(&format!("{wait}. The demo unblocks the eviction."));
                 machines.set_faults(CONTROL_PLANES, "")?;
                 is_blocked = false;
             }
             if let Some(node) = failing.take_if(|_| !now.stopped.is_empty()) {
-                self.progress.say(&format!("It has stopped, on purpose: {}. The demo retries.", now.stopped));
+                self.progress
+                    .say(&format!("The upgrade stopped on an injected fault: {}. The demo retries.", now.stopped));
                 machines.set_faults(&node, "")?;
                 self.retry(&node).await?;
             }
@@ -88,7 +89,7 @@ impl Upgrade<'_> {
         let (seconds, all) = (began.elapsed().as_secs_f64(), nodes(self.session, &self.spec.name).await?);
         servers.check()?;
         let (down, budget) = (check(&all)?, workers.map_or(0, |pool| pool.budget(pool.count)));
-        ensure!(down <= budget, "{down} workers were down at once, and their budget is {budget}");
+        ensure!(down <= budget, "{down} workers were down at once, but the pool's budget is {budget}");
         let count = all.len();
         let words = format!(
             "{count} of {count} run {TO} after {seconds:.1} s; {down} of at most {budget} workers were down at once"
@@ -119,10 +120,10 @@ impl Upgrade<'_> {
             ..UpgradeClusterRequest::default()
         };
         let mut answers = self.session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
-        let plan = answers.message().await?.context("the server gave no plan")?;
-        ensure!(plan.reasons_against.is_empty(), "the upgrade can't begin: {}", plan.reasons_against.join("; "));
+        let plan = answers.message().await?.context("the server returned no upgrade plan")?;
+        ensure!(plan.reasons_against.is_empty(), "cannot start the upgrade: {}", plan.reasons_against.join("; "));
         self.session.call(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
-        self.progress.say(&format!("The upgrade from {} to {TO} begins.", plan.from));
+        self.progress.say(&format!("Starting the upgrade from {} to {TO}.", plan.from));
         self.progress.tell_pages(&format!("The demo upgrades all machines to {TO}."));
         Ok(())
     }
@@ -131,7 +132,7 @@ impl Upgrade<'_> {
     async fn next(&self, watch: &mut Watch) -> anyhow::Result<ClusterMaintenance> {
         loop {
             let Ok(update) = timeout(STANDSTILL, Box::pin(watch.next(self.session, Patience::Endless))).await else {
-                bail!(too_slow(format!("the upgrade has not moved for {STANDSTILL:?}")))
+                bail!(too_slow(format!("the upgrade made no progress for {STANDSTILL:?}")))
             };
             if let Update::Put(_, item) = update?
                 && let Item::Cluster(cluster) = *item
@@ -146,7 +147,8 @@ impl Upgrade<'_> {
         // name.
         let all = nodes(self.session, &self.spec.name).await?;
         let has_failed = |node: &Node| node.maintenance.as_ref().is_some_and(|it| it.step() == Step::Failed);
-        let node = all.into_iter().find(has_failed).with_context(|| format!("{name} has not failed"))?.id;
+        let node =
+            all.into_iter().find(has_failed).with_context(|| format!("expected the upgrade of {name} to fail"))?.id;
         let request = NodeRequest { request_id: request_id(), node, ..NodeRequest::default() };
         self.session.call(async |mut client| client.retry_node(request.clone()).await).await?;
         Ok(())
@@ -159,9 +161,14 @@ fn check(all: &[Node]) -> anyhow::Result<u32> {
     let mut changes = Vec::new();
     for node in all {
         let runs = node.preflight.as_ref().map_or("", |report| &report.kubelet_version);
-        ensure!(runs == TO && node.attempt == 1, "{} runs {runs}, in attempt {}", node.name, node.attempt);
+        ensure!(
+            runs == TO && node.attempt == 1,
+            "{} has an unexpected version or join attempt: kubelet {runs}, attempt {}",
+            node.name,
+            node.attempt
+        );
         let turn = node.maintenance.as_ref().and_then(|turn| turn.began.as_ref().zip(turn.ended.as_ref()));
-        let (began, ended) = turn.with_context(|| format!("{} is still cordoned, or never was", node.name))?;
+        let (began, ended) = turn.with_context(|| format!("{} is still cordoned or was never cordoned", node.name))?;
         if node.role == Role::Worker.word() {
             changes.extend([(began.seconds, began.nanos, 1), (ended.seconds, ended.nanos, -1)]);
         }

@@ -11,7 +11,7 @@ const SECRET_BYTES: usize = 16;
 
 /// The error returned when the system's random number generator fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no randomness is to be had")]
+#[error("the random number generator failed")]
 pub struct NoRandomness;
 
 /// A bounded map of expiring entries, keyed by the hash of each entry's secret.

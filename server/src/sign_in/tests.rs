@@ -54,7 +54,7 @@ async fn failed_attempts_are_rate_limited_per_network() {
 fn link_is_refused_when_certificate_has_expired() {
     let (sign_in, ann) = mk_sign_in(now_ms() - 400 * 24 * 3600 * 1000);
     let refused = sign_in.link(&ann).unwrap_err().to_string();
-    assert!(refused.contains("has run out: renew it"), "{refused}");
+    assert!(refused.contains("has expired: renew it"), "{refused}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -62,7 +62,7 @@ async fn expiring_map_is_bounded_and_keyed_by_secret() {
     let (mut kept, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
     let secrets = [20, 10, 30].map(|seconds| kept.keep(later(seconds), seconds).unwrap());
     let found = secrets.each_ref().map(|secret| kept.find(secret, Instant::now()).copied());
-    assert_eq!(found, [Some(20), None, Some(30)], "what would have ended first gave way");
+    assert_eq!(found, [Some(20), None, Some(30)], "the entry that expires first was evicted");
     assert!(!format!("{kept:?}").contains(&secrets[0]));
     tokio::time::advance(Duration::from_secs(20)).await;
     assert_eq!(kept.find(&secrets[0], Instant::now()), None, "it has run out");

@@ -77,7 +77,7 @@ impl WebCertificate {
             self.end_ms().into_iter().for_each(|end_ms| metrics::web_certificate_ends(self.section, end_ms));
             let is_over = self.has_run_out().is_some();
             if is_over && !was_over {
-                tracing::error!(of = self.section, path = %self.certificate.display(), "a web certificate has run out, and nobody trusts it: renew it");
+                tracing::error!(of = self.section, path = %self.certificate.display(), "web certificate has expired; renew it");
             }
             was_over = is_over;
             tokio::select! {
@@ -88,13 +88,13 @@ impl WebCertificate {
                 Ok(is_new) => {
                     told = false;
                     if is_new {
-                        tracing::info!(of = self.section, path = %self.certificate.display(), "a web certificate was replaced");
+                        tracing::info!(of = self.section, path = %self.certificate.display(), "reloaded web certificate");
                     }
                 }
                 // The files may not match in the middle of a renewal. Warn only once.
                 Err(err) if !told => {
                     told = true;
-                    tracing::warn!(of = self.section, err = %format!("{err:#}"), "a web certificate can't be read again: the one before is shown");
+                    tracing::warn!(of = self.section, err = %format!("{err:#}"), "failed to reload web certificate; still serving the previous one");
                 }
                 Err(_) => {}
             }
@@ -114,7 +114,7 @@ impl WebCertificate {
         let end_ms = self.end_ms()?;
         let path = self.certificate.display();
         (end_ms < now_ms()).then(|| {
-            format!("the web certificate in {path} has run out: renew it, and it is read again within a minute")
+            format!("the web certificate in {path} has expired: renew it, and the server reloads it within a minute")
         })
     }
 
@@ -148,23 +148,23 @@ fn read(certificate: &Path, key: &Path) -> anyhow::Result<Current> {
     let of = |path: &Path, what: &str| format!("{}: {what}", path.display());
     let chain: Vec<CertificateDer<'static>> = CertificateDer::pem_slice_iter(&chain_pem)
         .collect::<Result<_, _>>()
-        .with_context(|| of(certificate, "holds something else than certificates in PEM"))?;
-    ensure!(!chain.is_empty(), of(certificate, "holds no certificate in PEM"));
-    let private = PrivateKeyDer::from_pem_slice(&key_pem).with_context(|| of(key, "holds no private key in PEM"))?;
+        .with_context(|| of(certificate, "contains invalid PEM certificate data"))?;
+    ensure!(!chain.is_empty(), of(certificate, "contains no PEM certificate"));
+    let private = PrivateKeyDer::from_pem_slice(&key_pem).with_context(|| of(key, "contains no PEM private key"))?;
     let shown = CertifiedKey::from_der(chain, private, &muster_trust::provider())
-        .with_context(|| of(key, &format!("is not the key of {}", certificate.display())))?;
+        .with_context(|| of(key, &format!("does not match the certificate {}", certificate.display())))?;
     let digest = Sha256::new().chain_update(chain_pem.as_slice()).chain_update(key_pem.as_slice()).finalize().into();
     Ok(Current { shown: Arc::new(shown), digest })
 }
 
 fn content(path: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     use std::io::Read as _;
-    let wrong = || format!("{} can't be read", path.display());
+    let wrong = || format!("{}: failed to read", path.display());
     let mut content = Zeroizing::new(Vec::new());
     std::fs::File::open(path)
         .and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut content))
         .with_context(wrong)?;
-    ensure!(content.len() as u64 <= BYTES_MAX, "{} is longer than {BYTES_MAX} bytes", path.display());
+    ensure!(content.len() as u64 <= BYTES_MAX, "{} is larger than {BYTES_MAX} bytes", path.display());
     Ok(content)
 }
 

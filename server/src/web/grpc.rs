@@ -56,7 +56,7 @@ impl GrpcMetrics {
     /// Creates the layer for the services in Muster's protobuf definitions.
     pub fn of_contracts() -> Self {
         let files = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET)
-            .expect("the build wrote these descriptors with the same library");
+            .expect("the descriptors were encoded at build time by the same library");
         let mut known = BTreeMap::new();
         for file in &files.file {
             for service in &file.service {

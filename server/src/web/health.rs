@@ -71,10 +71,10 @@ impl Health {
 
     fn silence(&self, now: Instant) -> Option<String> {
         if self.0.has_changed().is_err() {
-            return Some("it has ended".to_owned());
+            return Some("exited".to_owned());
         }
         let silence = now.saturating_duration_since(self.0.borrow().at);
-        (silence > SILENCE_MAX).then(|| format!("no sign of life for {} s", silence.as_secs()))
+        (silence > SILENCE_MAX).then(|| format!("no heartbeat for {} s", silence.as_secs()))
     }
 }
 
@@ -125,7 +125,7 @@ mod tests {
         let told = health.0.borrow().at;
         assert_eq!(health.silence(told + SILENCE_MAX), None);
         let hung = health.silence(told + SILENCE_MAX + Duration::from_secs(1)).unwrap();
-        assert_eq!(hung, "no sign of life for 16 s");
+        assert_eq!(hung, "no heartbeat for 16 s");
     }
 
     #[test]

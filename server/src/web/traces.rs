@@ -70,7 +70,7 @@ pub(crate) struct Collector {
 impl Collector {
     pub(crate) fn at(endpoint: &str) -> Result<Self, ExporterBuildError> {
         let uri = endpoint.parse().ok().filter(|uri: &Uri| uri.scheme_str() == Some("http"));
-        let uri = uri.ok_or_else(|| ExporterBuildError::InvalidConfiguration("it is no http://HOST:PORT".into()))?;
+        let uri = uri.ok_or_else(|| ExporterBuildError::InvalidConfiguration("expected http://HOST:PORT".into()))?;
         let connector = Connector::new(|uri: Uri| async move {
             let authority = muster_dial::authority(uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
             muster_dial::tcp(&authority, EXPORT_WITHIN / 2).await.map_err(std::io::Error::other)
@@ -86,9 +86,9 @@ impl SpanExporter for Collector {
         let sent = self.exporter.export(batch).await;
         let was_lost = self.is_lost.swap(sent.is_err(), Ordering::Relaxed);
         match &sent {
-            Ok(()) if was_lost => tracing::info!(collector = self.endpoint, "traces arrive again"),
+            Ok(()) if was_lost => tracing::info!(collector = self.endpoint, "trace export recovered"),
             Err(error) if !was_lost => {
-                tracing::warn!(collector = self.endpoint, %error, "traces are lost until the collector of log.traces answers");
+                tracing::warn!(collector = self.endpoint, %error, "trace export failed; dropping traces until the log.traces collector responds");
             }
             Ok(()) | Err(_) => {}
         }

@@ -59,16 +59,18 @@ impl Action {
             Command::DenyNode(it) => node(&it.node),
             Command::RetryNode(it) if !it.automatic => node(&it.node),
             Command::RemoveNode(it) => node(&it.node),
-            Command::RemoveWaiting(it) => format!("{} machines that waited", it.nodes.len()),
-            Command::RecordRollback(it) => format!("a forgotten certificate of {} for key {}", node(&it.node), it.key),
-            Command::RecordLostEntries(it) => format!("a lost log position shown by {}", node(&it.node)),
+            Command::RemoveWaiting(it) => format!("{} pending machines", it.nodes.len()),
+            Command::RecordRollback(it) => {
+                format!("an unrecorded certificate of {} for key {}", node(&it.node), it.key)
+            }
+            Command::RecordLostEntries(it) => format!("a lost log position presented by {}", node(&it.node)),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
             Command::OrderJob(it) => format!("job {} {:?} for {}", it.kind, it.argument, node(&it.node)),
             Command::CancelJob(it) => it.job.to_string(),
             Command::RenewCertificates(it) => {
-                format!("cluster {}{}", cluster(&it.cluster), if it.force { ", by force" } else { "" })
+                format!("cluster {}{}", cluster(&it.cluster), if it.force { ", forced" } else { "" })
             }
             Command::UpgradeCluster(it) => format!("cluster {} to {}", cluster(&it.cluster), it.words()),
             Command::SteerMaintenance(it) => format!("{} of cluster {}", it.steering, cluster(&it.cluster)),
@@ -87,15 +89,15 @@ impl Action {
             }
             Command::ReleaseJoinCommand(it) => {
                 by.clone_from(&it.caller);
-                format!("a join line ({}) with token {}", it.role, it.token)
+                format!("a join command ({}) with token {}", it.role, it.token)
             }
             Command::ReleaseBackup(it) => {
                 by.clone_from(&it.caller);
-                format!("a backup of everything, sealed to key {}", it.key)
+                format!("a full backup, sealed to key {}", it.key)
             }
             Command::ReleaseSnapshot(it) => {
                 by.clone_from(&it.caller);
-                format!("snapshot {} of etcd and the keys of cluster {}", it.number, cluster(&it.cluster))
+                format!("etcd snapshot {} and the keys of cluster {}", it.number, cluster(&it.cluster))
             }
             Command::AddOperator(it) => {
                 by = it.server.map_or(by, |server| format!("server {server}"));
@@ -110,8 +112,8 @@ impl Action {
             Command::HandDataKeys(it) => format!("{} data keys to server {}", it.keys.len(), it.server),
             Command::StartEpoch(it) => format!("data key {}", it.epoch),
             Command::EndEpoch(it) => format!("data key {}", it.epoch),
-            Command::RotateAuthorities(_) | Command::FinishRotation(_) => "the fleet's authorities".to_owned(),
-            Command::FinishUpgrade(_) => "the version of the state".to_owned(),
+            Command::RotateAuthorities(_) | Command::FinishRotation(_) => "the fleet's CAs".to_owned(),
+            Command::FinishUpgrade(_) => "the state version".to_owned(),
             Command::RetryNode(_)
             | Command::IssueCertificate(_)
             | Command::RenewIdentity(_)

@@ -121,7 +121,7 @@ impl Request {
         if is_fit(&self.caller) && is_fit(&self.id) && !self.id.is_empty() {
             return Ok(());
         }
-        let problem = format!("must be 1 to {} characters, none of them a control character", limits::REQUEST_TEXT_MAX);
+        let problem = format!("must be 1 to {} characters, without control characters", limits::REQUEST_TEXT_MAX);
         Err(Refusal::invalid("request id", problem))
     }
 

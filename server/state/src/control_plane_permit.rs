@@ -31,10 +31,10 @@ pub enum Hindrance {
 impl fmt::Display for Hindrance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Busy(name, kind) => write!(f, "{name} has the job {kind} first"),
+            Self::Busy(name, kind) => write!(f, "{name} must finish job {kind} first"),
             Self::Joining(name) => write!(f, "control plane {name} is joining"),
             Self::Down(name, why) => write!(f, "control plane {name} is down: {why}"),
-            Self::Unable(name, why) => write!(f, "{name} can't do it: {why}"),
+            Self::Unable(name, why) => write!(f, "{name} cannot run the job: {why}"),
         }
     }
 }
@@ -67,7 +67,7 @@ impl State {
         let unable = |why| Some(Hindrance::Unable(node.label(), why));
         let place = node.placement().filter(|_| node.is_control_plane());
         let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else {
-            return unable("it is no control plane");
+            return unable("it is not a control plane");
         };
         if let Some(why) = why_unable(node, kind) {
             return unable(why);
@@ -76,7 +76,7 @@ impl State {
             let holder = self.nodes.get(&job.node)?;
             return Some(match holder.attached {
                 Some(_) => Hindrance::Busy(holder.label(), job.kind),
-                None => Hindrance::Down(holder.label(), format!("it went away during {} ({})", job.id, job.kind)),
+                None => Hindrance::Down(holder.label(), format!("it disconnected during {} ({})", job.id, job.kind)),
             });
         }
         let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
@@ -96,7 +96,7 @@ impl State {
             });
         }
         if kind == JobKind::RenewCertificates && cluster.maintenance.changes_control_planes() {
-            return unable("the control planes are being upgraded, which renews them too");
+            return unable("the control planes are being upgraded, which also renews their certificates");
         }
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
@@ -124,14 +124,14 @@ impl State {
         let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
         let member = &members.iter().find(|it| !it.holds_quorum() && Some(&it.member.id) != own)?.member;
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
-        Some(Hindrance::Down(name, "its member of etcd does not answer, or does not vote".into()))
+        Some(Hindrance::Down(name, "its etcd member is unreachable or not a voter".into()))
     }
 }
 
 /// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
 pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
     if node.locked.is_some() || !node.is_proven() {
-        return Some("it is locked, or has to prove anew who it is");
+        return Some("it is locked, or must be approved again");
     }
     if node.attached.is_none() {
         return Some("its agent is not connected");
@@ -143,14 +143,14 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<&'static str> {
 /// because static Pods need no network plugin.
 pub(crate) fn why_down(node: &Node) -> Option<String> {
     if node.locked.is_some() || !node.is_proven() {
-        return Some("it is locked, or has to prove anew who it is".into());
+        return Some("it is locked, or must be approved again".into());
     }
     if node.away().is_some() {
-        return Some("its agent is away".into());
+        return Some("its agent is disconnected".into());
     }
     if node.lacks_kubelet() || is_no_member(node).is_some() {
-        return Some("its kubelet does not run".into());
+        return Some("its kubelet is not running".into());
     }
     let stopped = node.preflight.as_ref()?.stopped_pods.first()?;
-    Some(format!("its {} does not run", claim::word(stopped)))
+    Some(format!("its {} is not running", claim::word(stopped)))
 }

@@ -31,7 +31,10 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> 
     let count = |counts: &dyn Fn(&&WatchedMember) -> bool| members.iter().filter(counts).count();
     let (voters, healthy) = (count(&|watched| watched.is_voter()), count(&|watched| watched.holds_quorum()));
     if voters == 1 {
-        return Err(format!("{} is etcd's only voter: without it the cluster's data is gone", leaving.describe()));
+        return Err(format!(
+            "{} is etcd's only voter: removing it would destroy the cluster's data",
+            leaving.describe()
+        ));
     }
     if healthy < quorum(voters) {
         return Err(format!(
@@ -42,8 +45,8 @@ pub fn check_removal(members: &[WatchedMember], id: &str) -> Result<(), String> 
     let left = healthy - usize::from(leaving.holds_quorum());
     if left < quorum(voters - 1) {
         return Err(format!(
-            "without {} only {left} of {} voters would be healthy, and etcd would stop; bring another member back, or take an \
-             unhealthy one out first",
+            "without {} only {left} of {} voters would be healthy, and etcd would lose quorum; bring another \
+             member back, or remove an unhealthy one first",
             leaving.describe(),
             voters - 1
         ));
@@ -113,10 +116,10 @@ impl State {
     pub fn etcd_hindrance(&self, cluster: &ClusterId, node: &Node) -> Option<String> {
         if let Some(job) = self.exclusive_job(cluster) {
             let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
-            return Some(format!("{holder} has {} ({}), and etcd is not joined beside that", job.id, job.kind));
+            return Some(format!("cannot join etcd while {holder} runs {} ({})", job.id, job.kind));
         }
         if let Some((other, why)) = self.control_planes(cluster).find_map(|it| Some((it, it.why_not_back()?))) {
-            return Some(format!("etcd is not joined beside {}: {why}", other.label()));
+            return Some(format!("cannot join etcd until {} is back: {why}", other.label()));
         }
         let record = self.clusters.get(cluster)?;
         let view = record.etcd.as_ref()?;
@@ -126,16 +129,16 @@ impl State {
         if let Some(former) = self.former_member(node).filter(|_| !resumes) {
             let id = &former.member.id;
             return Some(match view.removal(id) {
-                Some(_) => format!("etcd member {id}, which was at this machine's address, is being taken out"),
+                Some(_) => format!("etcd member {id}, which was at this machine's address, is being removed"),
                 None => format!(
-                    "etcd still lists {} at this machine's address, whose data are gone; once it is sure that nothing else \
-                     runs there: `muster etcd remove {name} {id}`",
+                    "etcd still lists {} at this machine's address, but its data is gone; once you are sure that \
+                     nothing else runs there, run `muster etcd remove {name} {id}`",
                     former.describe()
                 ),
             });
         }
         let pending = view.removals.first()?;
-        Some(format!("etcd member {} is being taken out first", pending.member))
+        Some(format!("waiting for the removal of etcd member {}", pending.member))
     }
 
     /// Checks whether this learner, which blocks the permit, has never run and its machine is back,

@@ -21,7 +21,7 @@ pub const COPIES: usize = 2;
 /// room for two snapshots, and must leave room for other clusters.
 const CEILING_SHARE: u64 = 4;
 /// The error for a snapshot that neither arrived nor failed with a reason.
-pub(crate) const NOT_COME: &str = "the last one that was asked for has not reached a server";
+pub(crate) const NOT_COME: &str = "the last requested snapshot did not reach a server";
 
 /// Checks whether `text` is a valid snapshot key ID, and therefore a safe file name.
 #[must_use]
@@ -90,7 +90,7 @@ impl State {
     /// Returns a message if etcd is external or no connected control plane can take snapshots.
     pub fn snapshot_taker<'a>(&'a self, cluster: &'a Cluster) -> Result<&'a Node, &'static str> {
         if cluster.spec.has_external_etcd() {
-            return Err("its etcd is external: whoever runs that etcd backs it up");
+            return Err("its etcd is external and must be backed up separately");
         }
         let mut able: Vec<&Node> =
             self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
@@ -99,7 +99,7 @@ impl State {
             able.retain(|node| !node.rehearsed);
         }
         if able.is_empty() {
-            return Err("no joined control plane's agent is attached");
+            return Err("no joined control plane has a connected agent");
         }
         able.retain(|node| node.job_kinds.contains(JobKind::TakeSnapshot));
         let taken = cluster.snapshots.kept.last().map_or(0, |last| last.number);
@@ -119,7 +119,7 @@ impl State {
         let has_job = node.open_jobs().any(|job| matches!(job.task(), Some(Task::TakeSnapshot(it)) if it == id));
         let pending = |place: &Placement| self.clusters.get(&place.cluster)?.snapshots.pending.as_ref();
         let place = node.placement().filter(|place| has_job && pending(place).is_some_and(|key| key.id == id));
-        let place = place.ok_or_else(|| Refusal::invalid("snapshot", "is not asked for, or not any more"))?;
+        let place = place.ok_or_else(|| Refusal::invalid("snapshot", "was not requested, or is no longer pending"))?;
         let staying = self.clusters.values().flat_map(|cluster| self.staying(cluster));
         let staying_bytes: u64 = staying.map(|snapshot| snapshot.content.bytes).sum();
         let room = ceiling.saturating_sub(staying_bytes).min(ceiling / CEILING_SHARE);

@@ -117,9 +117,9 @@ impl State {
         if bound.is_none_or(|bound| proved.is_some_and(|proved| proved.key == bound.key)) {
             return Ok(());
         }
-        let problem = "of this node has not signed: see the agent's log. If its TPM was cleared or changed, remove the node \
-                       and approve the machine anew";
-        Err(Refusal::invalid("lasting key", problem))
+        let problem = "the request is not signed by this node's device key: see the agent's log. If its TPM was cleared or \
+             replaced, remove the node and approve the machine again";
+        Err(Refusal::invalid("device key", problem))
     }
 
     /// Keeps the device key of a newly approved node bound to it, unless the key is already bound,
@@ -151,7 +151,7 @@ impl State {
         // A pending entry that is being probed may be this same machine before its last boot.
         let copy = self.waiting_with(&lasting.proved.key).find(|machine| machine.probed_ms.is_none());
         if let Some(copy) = copy.map(|machine| machine.id.clone()) {
-            self.note_copy(id, &format!("machine {copy} has proved it while this one runs"));
+            self.note_copy(id, &format!("machine {copy} used it while this node is running"));
         }
     }
 
@@ -166,8 +166,8 @@ impl State {
         }
         self.copied_lasting_keys.insert(key);
         let text = format!(
-            "its lasting key was copied: {evidence}. It does not come back by itself any more; give each machine a key of its \
-             own (docs/diskless.md)"
+            "its device key was copied: {evidence}. The node no longer rejoins automatically; give each machine \
+             its own key (docs/diskless.md)"
         );
         self.node_event(true, Reason::DuplicateHardware, text, id);
         let concerned: Vec<NodeId> = self.index.with_lasting_key(&key).cloned().collect();

@@ -15,7 +15,7 @@
 //! [`version`] before changing a command or a record.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
-#![deny(clippy::wildcard_enum_match_arm, reason = "a new variant must be thought about everywhere")]
+#![deny(clippy::wildcard_enum_match_arm, reason = "every match must handle a new variant explicitly")]
 
 mod audit;
 pub mod bytes;
@@ -34,7 +34,7 @@ pub mod failure;
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
     clippy::unwrap_used,
-    reason = "its readers are tests"
+    reason = "used only by tests"
 )]
 pub mod fixture;
 mod hash;

@@ -26,7 +26,7 @@ pub enum Grant {
 }
 
 /// Returns the user who issued a command, and what the command creates if it succeeds.
-#[expect(clippy::wildcard_enum_match_arm, reason = "most commands hand nothing out; the audit log has a row for each")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "most commands grant nothing; the audit log lists every command")]
 pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String, Made)> {
     let token = |id: &TokenId| Made { tokens: [id.clone()].into(), ..Made::default() };
     let tokens =

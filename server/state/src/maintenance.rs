@@ -98,7 +98,7 @@ impl Node {
     /// if it does.
     pub(crate) fn why_not_back(&self) -> Option<String> {
         let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
-        Some(format!("its {} is not over", turn.purpose))
+        Some(format!("its {} has not finished", turn.purpose))
     }
 
     /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.

@@ -50,7 +50,7 @@ impl State {
             return if was.is_some_and(|(there, had)| *there == cluster.id && *had == name) {
                 ClaimedName::Offered(name.clone(), format!("it seems to be the machine that was removed as {name}"))
             } else {
-                ClaimedName::Refused(format!("the name {name} was another node's"))
+                ClaimedName::Refused(format!("the name {name} was used by another node"))
             };
         }
         match (self.doubt(cluster, facts), pattern) {
@@ -69,7 +69,7 @@ impl State {
         if self.node_named(&cluster.id, name).is_some() {
             Some("is taken")
         } else if cluster.spec.is_name_of_api(name) {
-            Some("is that of the API server")
+            Some("is reserved for the API server")
         } else if cluster.spec.named_node(name).is_some() {
             Some("is reserved in the cluster file or an inventory")
         } else {
@@ -83,9 +83,9 @@ impl State {
         if let Some(near) = near.iter().find(|near| self.node_named(&cluster.id, &near.node.name).is_none()) {
             Some(format!("it may be the machine that is listed as {}", near.node.name))
         } else if cluster.origin == Origin::Imported {
-            Some("the cluster was imported, and may have a Node of that name that Muster does not know".into())
+            Some("the cluster was imported, and may have a Node with that name that Muster does not know".into())
         } else if cluster.past_names.incomplete || self.rollback.is_some() {
-            Some("Muster does not know all names that the cluster's nodes have had".into())
+            Some("Muster's list of the cluster's past node names is incomplete".into())
         } else {
             None
         }

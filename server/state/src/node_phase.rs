@@ -19,7 +19,7 @@ fn advice_for_locked(id: &NodeId) -> String {
 }
 
 fn advice_for_denied(id: &NodeId) -> String {
-    format!("if that was a mistake, `muster node remove {id}` lets it ask again")
+    format!("if that was a mistake, `muster node remove {id}` lets it enrol again")
 }
 
 /// Returns the event message for a node that has entered a new phase. The reason for a lock or a
@@ -55,13 +55,13 @@ impl State {
                 let was = self.removed_like(&node.identity.key, &node.facts);
                 let was = was.filter(|was| was.keys.contains(&node.identity.key));
                 let was =
-                    was.map(|was| format!("it was removed as {} ({}); to let it in again, ", was.label, was.reason));
+                    was.map(|was| format!("it was removed as {} ({}); to approve it again, ", was.label, was.reason));
                 let clock = match node.facts.wrong_clock.as_str() {
                     "" => String::new(),
-                    day => format!("its clock shows {day}, and it can't go on before that is set right; "),
+                    day => format!("its clock shows {day}, and it cannot proceed until that is corrected; "),
                 };
                 let (name, option) = match self.why_name_holds_back(node) {
-                    Some(why) => (format!("its token lets it in only with a name, and {why}; "), " --name NAME"),
+                    Some(why) => (format!("its token requires a usable name, but {why}; "), " --name NAME"),
                     None => (String::new(), ""),
                 };
                 let text = format!(
@@ -75,18 +75,16 @@ impl State {
             Standing::Admitted(place) => place,
         };
         if node.waits_for_old_node() || (node.is_returning() && node.preflight_passed && node.finds_its_name_taken()) {
-            return (
-                Phase::Joining,
-                "it has come back, and waits until its Node from before counts as NotReady".into(),
-            );
+            return (Phase::Joining, "it has re-enrolled and is waiting for its old Node to become NotReady".into());
         }
         if let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) {
             let next = match failure.cause.as_str() {
-                _ if failure.retry_at_ms == 0 => "; `muster node retry` starts again",
+                _ if failure.retry_at_ms == 0 => "; run `muster node retry` to try again",
                 "NameTaken" => {
-                    "; retried by itself: if that Node is this machine before it lost power, it is NotReady about a minute after that, and nothing needs to be deleted"
+                    "; retried automatically: if that Node is this machine's own from before a power loss, it \
+                     becomes NotReady in about a minute and need not be deleted"
                 }
-                _ => "; retried by itself",
+                _ => "; retried automatically",
             };
             let own = format!("{} in {}{next}", claim::word(&failure.cause), failure.step);
             return (Phase::Failed, claim::quote(&own, &failure.message));
@@ -110,7 +108,7 @@ impl State {
                         return (Phase::WaitingForEtcdPermit, hindrance);
                     }
                     let holder = self.permit_holder(cluster, PermitKind::EtcdJoin);
-                    (Phase::WaitingForEtcdPermit, format!("etcd is joined one at a time; {holder}"))
+                    (Phase::WaitingForEtcdPermit, format!("nodes join etcd one at a time; {holder}"))
                 }
             };
         }
@@ -128,15 +126,15 @@ impl State {
     fn before_instruction(&self, node: &Node, cluster: &ClusterId) -> (Phase, String) {
         let Some(preflight) = &node.preflight else {
             let why = match node.facts.wrong_clock.as_str() {
-                "" => "admitted; its agent has not attached yet".into(),
-                day => format!("admitted; its clock shows {day}, and it can't attach before that is set right"),
+                "" => "approved; its agent has not connected yet".into(),
+                day => format!("approved; its clock shows {day}, and it cannot connect until that is corrected"),
             };
             return (Phase::Approved, why);
         };
         if !node.preflight_passed {
             let fatal = preflight.findings.iter().find(|finding| finding.fatal);
             let why = match fatal {
-                None => "being judged".into(),
+                None => "evaluating the preflight report".into(),
                 Some(finding) if finding.check == JUDGED => format!("{JUDGED}: {}", finding.message),
                 Some(finding) => claim::quote(&claim::word(&finding.check), &finding.message),
             };
@@ -169,7 +167,7 @@ impl State {
                 Some(link) if link.condition != LinkCondition::Connected => {
                     format!("the link to the cluster's API is {:?}: {}", link.condition, link.message)
                 }
-                Some(_) | None => "its token is made through the cluster's API".into(),
+                Some(_) | None => "its bootstrap token is being created in the cluster".into(),
             }
         });
         (Phase::WaitingForToken, message)
@@ -181,7 +179,8 @@ impl State {
         let has_begun = self.control_planes(id).any(|node| node.attempt > 0);
         let is_gone = |cluster: &&Cluster| cluster.origin == Origin::Created && !has_begun;
         Some(format!(
-            "none of its cluster's control planes is left: let one in again that was removed by mistake (`muster get nodes`). To build the cluster anew, `muster cluster delete {}`, then create it again",
+            "its cluster has no control planes left: if one was removed by mistake, approve it again (`muster get \
+             nodes`). To rebuild the cluster, run `muster cluster delete {}`, then create it again",
             self.clusters.get(id).filter(is_gone)?.spec.name
         ))
     }
@@ -190,18 +189,19 @@ impl State {
         let held = self.clusters.get(cluster).and_then(|cluster| cluster.permit(kind).holder);
         held.map_or("it is next".into(), |id| match self.nodes.get(&id) {
             Some(node) => format!("now: {}", node.label()),
-            None => format!("first must go what node {id}, which was removed, has left in etcd (docs/machines.md)"),
+            None => format!("the etcd member left by removed node {id} must be removed first (docs/machines.md)"),
         })
     }
 }
 
 /// Returns the phase of a joined node whose agent reports that the kubelet is not running.
 fn without_kubelet(node: &Node) -> Option<(Phase, String)> {
-    node.lacks_kubelet().then(|| (Phase::WaitingForNodeReady, "its agent runs, and its kubelet does not answer".into()))
+    node.lacks_kubelet()
+        .then(|| (Phase::WaitingForNodeReady, "its agent is running, but its kubelet does not respond".into()))
 }
 
 /// Returns the phase that a node is in while this step runs.
-#[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are no steps, and change no phase")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are not join steps and have no phase")]
 fn phase_during(step: JobKind) -> Phase {
     match step {
         JobKind::Init => Phase::Initialising,

@@ -55,7 +55,10 @@ impl State {
         let mut seen = BTreeSet::new();
         for NodeToken { node, id, .. } in &given.tokens {
             if spec.named_node(node).is_none_or(|(pool, _)| spec.admission(pool) != Admission::Bound) {
-                return Err(Refusal::invalid("tokens", format!("{node} is named in no pool whose admission is bound")));
+                return Err(Refusal::invalid(
+                    "tokens",
+                    format!("{node} is not listed in a pool whose admission is bound"),
+                ));
             }
             if !seen.insert(node.as_str()) || !seen.insert(id.as_str()) || self.is_token_id_taken(id) {
                 return Err(Refusal::Exists { kind: "token".into(), name: id.to_string() });

@@ -184,8 +184,8 @@ impl State {
             )
         } else if let Some(node) = self.nodes.values().find(is_forgotten) {
             format!(
-                "the waiting machine {} was a node that Muster has no record of. If it does not belong to this cluster, \
-                 approve it for another one or deny it",
+                "the pending machine {} was a node that Muster has no record of. If it does not belong to this \
+                 cluster, approve it for another one or deny it",
                 node.id
             )
         } else {

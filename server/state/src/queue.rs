@@ -34,7 +34,8 @@ impl State {
         self.queue_events.count += 1;
         self.node_event(warning, reason, message, id);
         if self.queue_events.count == limits::QUEUE_EVENTS_MAX {
-            let text = "many machines ask to be let in, and for up to an hour no event tells of more: `muster get nodes` lists all";
+            let text = "many machines are requesting approval; further events about them are suppressed for up to an \
+                 hour: `muster get nodes` lists all";
             self.event(true, Reason::QueueEventsOmitted, text.into(), None, None);
         }
     }

@@ -22,7 +22,7 @@ pub enum Refusal {
         name: String,
     },
     /// A record with that name already exists.
-    #[error("{kind} {name:?} exists already")]
+    #[error("{kind} {name:?} already exists")]
     Exists {
         /// The kind of record, such as cluster or token.
         kind: String,
@@ -30,7 +30,7 @@ pub enum Refusal {
         name: String,
     },
     /// The record has changed since the caller read it.
-    #[error("{kind} {name:?} has changed since you read it (revision {now}); look again and repeat")]
+    #[error("{kind} {name:?} has changed since you read it (revision {now}); read it again and retry")]
     Changed {
         /// The kind of record, such as cluster or node.
         kind: String,
@@ -58,8 +58,8 @@ pub enum Refusal {
     },
     /// The state is too large for a command that adds to it.
     #[error(
-        "the fleet's records have {} MiB, and this is not taken above {}: take out what nobody needs any more, with `muster node remove` \
-         or `muster cluster delete`",
+        "the fleet's state is {} MiB, above this operation's limit of {}: remove unused records with `muster node \
+         remove` or `muster cluster delete`",
         mebibytes(*bytes),
         mebibytes(*limit)
     )]
@@ -71,19 +71,19 @@ pub enum Refusal {
     },
     /// The enrolment token is unknown, or its secret is wrong. The two cases are deliberately
     /// indistinguishable.
-    #[error("the enrolment token is not known; make a new one with `muster token create`")]
+    #[error("the enrolment token is not known; create a new one with `muster token create`")]
     TokenUnknown,
     /// The enrolment token has no uses left.
-    #[error("enrolment token {0} has been used already; make a new one with `muster token create`")]
+    #[error("enrolment token {0} has already been used; create a new one with `muster token create`")]
     TokenSpent(TokenId),
     /// The enrolment token has expired.
-    #[error("enrolment token {0} has expired; make a new one with `muster token create`")]
+    #[error("enrolment token {0} has expired; create a new one with `muster token create`")]
     TokenExpired(TokenId),
     /// The enrolment token was revoked.
-    #[error("enrolment token {0} was revoked; make a new one with `muster token create`")]
+    #[error("enrolment token {0} was revoked; create a new one with `muster token create`")]
     TokenRevoked(TokenId),
     /// The token is for a different cluster, pool, node or machine.
-    #[error("enrolment token {token} does not fit: {problem}")]
+    #[error("enrolment token {token} does not match this machine: {problem}")]
     #[strum(serialize = "NotYourToken")]
     TokenMismatch {
         /// The ID of the token.
@@ -102,10 +102,10 @@ pub enum Refusal {
         differs: String,
     },
     /// The machine was denied.
-    #[error("an operator denied this machine: {0}; `muster node remove` lets it ask again")]
+    #[error("a user denied this machine: {0}; `muster node remove` lets it enrol again")]
     Denied(String),
     /// The node is locked.
-    #[error("the node is locked: {0}; an operator must look and `muster node unlock` it")]
+    #[error("the node is locked: {0}; a user must review it and run `muster node unlock`")]
     Locked(String),
     /// A node with the same hardware is enrolled with another key.
     #[error(
@@ -126,7 +126,7 @@ pub enum Refusal {
         holder: String,
     },
     /// The record no longer matches what the caller read.
-    #[error("{what} changed since you looked; look again with `muster describe node` and repeat")]
+    #[error("{what} changed since you last checked; review with `muster describe node` and retry")]
     SeenDiffers {
         /// The part that changed, such as the key fingerprint or the facts.
         what: String,
@@ -148,7 +148,7 @@ pub enum Refusal {
         holder: String,
     },
     /// The permit cannot be released, because its holder may still need it.
-    #[error("permit {kind} is not passed on: {problem}")]
+    #[error("permit {kind} cannot be released: {problem}")]
     NoEvidence {
         /// The kind of permit.
         kind: String,
@@ -172,17 +172,18 @@ pub enum Refusal {
     },
     /// The server token is missing or unknown, or its secret is wrong. These cases are deliberately
     /// indistinguishable.
-    #[error("the server token is not known; make one with `muster server token create`")]
+    #[error("the server token is not known; create one with `muster server token create`")]
     ServerTokenUnknown,
     /// The server token has already been used.
-    #[error("server token {0} has been used already; make a new one with `muster server token create`")]
+    #[error("server token {0} has already been used; create a new one with `muster server token create`")]
     ServerTokenSpent(TokenId),
     /// The server token has expired.
-    #[error("server token {0} has expired; make a new one with `muster server token create`")]
+    #[error("server token {0} has expired; create a new one with `muster server token create`")]
     ServerTokenExpired(TokenId),
     /// The server was removed from the fleet.
     #[error(
-        "server {0} was removed from the fleet for good; to use this machine again wipe its data directory, then `muster server join`"
+        "server {0} was removed from the fleet permanently; to reuse this machine, wipe its data directory, then \
+         run `muster server join`"
     )]
     ServerRemoved(u64),
     /// The operation is not possible in the server's current role.
@@ -195,7 +196,8 @@ pub enum Refusal {
     },
     /// The server's keys differ from those that a user approved or verified.
     #[error(
-        "server {server} has other keys than these; compare the fingerprint on the machine with `muster describe server {server}`"
+        "server {server} is registered with different keys; compare the fingerprint on the machine with `muster \
+         describe server {server}`"
     )]
     FingerprintDiffers {
         /// The ID of the server.
@@ -203,7 +205,9 @@ pub enum Refusal {
     },
     /// The server's data directory was rolled back to an earlier state.
     #[error(
-        "server {server} says that its data directory was opened {given} times, but {current} times have been seen: it was put back to an earlier time. On another server `muster server remove {server}`; then wipe the directory and `muster server join`"
+        "server {server} reports that its data directory was opened {given} times, but the fleet has recorded \
+         {current}: the directory was rolled back. Run `muster server remove {server}` on another server, then wipe \
+         the directory and run `muster server join`"
     )]
     ServerWentBack {
         /// The ID of the server.
@@ -218,8 +222,8 @@ pub enum Refusal {
     Epoch(String),
     /// The command needs a state version that is not active yet.
     #[error(
-        "this needs version {needed} of the state, and the fleet has {in_force} until the upgrade of its servers is finished: see `muster \
-         server list`"
+        "this requires state version {needed}, but the fleet uses version {in_force} until the upgrade of its \
+         servers is finished: see `muster server list`"
     )]
     NotYet {
         /// The state version that the command needs.
@@ -229,14 +233,14 @@ pub enum Refusal {
     },
     /// These servers do not support the new state version yet.
     #[error(
-        "the upgrade can't be finished while server {} runs an earlier program: replace it there, or take the server out with `muster server \
-         remove`", list(.0)
+        "the upgrade can't be finished while server {} runs an older version: upgrade it, or remove it with \
+         `muster server remove`", list(.0)
     )]
     UpgradeWaits(BTreeSet<u64>),
     /// The server's binary is too old to apply the current log.
     #[error(
-        "the fleet's state has version {in_force}, and this server's program knows {knows} at most: install the one that the other servers \
-         run (`muster server list`), or a later one"
+        "the fleet's state has version {in_force}, but this server's binary supports at most {knows}: install the \
+         release that the other servers run (`muster server list`), or a later one"
     )]
     ProgramTooOld {
         /// The newest state version that the server supports.
@@ -249,7 +253,8 @@ pub enum Refusal {
     Etcd(String),
     /// The cluster is in use: agents of its nodes are connected.
     #[error(
-        "cluster {name:?} is at work: agents of its machines are attached ({node}{}); with --force Muster leaves it, and it goes on by itself",
+        "cluster {name:?} is in use: agents of its machines are connected ({node}{}); with --force Muster stops \
+         managing it, and it keeps running",
         and_more(*attached)
     )]
     ClusterInUse {
@@ -264,7 +269,7 @@ pub enum Refusal {
     #[error("{0}")]
     NeedsForce(String),
     /// The operation requires the role `administer`.
-    #[error("{0}: that takes an operator with the role administer")]
+    #[error("{0}: that requires a user with the role administer")]
     NeedsAdministrator(String),
 }
 
@@ -299,7 +304,7 @@ impl Refusal {
 
     /// Creates the refusal for a server that is still pending approval.
     pub fn not_approved(server: u64) -> Self {
-        let problem = format!("an operator has not approved it yet (`muster server approve {server} --fingerprint …`)");
+        let problem = format!("it has not been approved yet (`muster server approve {server} --fingerprint …`)");
         Self::ServerStanding { server, problem }
     }
 

@@ -36,7 +36,7 @@ pub struct NewFleet {
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError<E> {
     /// The state contains no fleet.
-    #[error("it holds no fleet")]
+    #[error("the state contains no fleet")]
     NotFounded,
     /// The epoch was already used, so a data key of the old fleet could be mistaken for the new
     /// one.
@@ -89,7 +89,8 @@ impl State {
         for cluster in self.clusters.values_mut() {
             cluster.maintenance.safety_pauses.remove(&PauseReason::ClockWentBack);
         }
-        let message = format!("fleet {} goes on as {id} from a backup; its nodes must prove anew who they are", old.id);
+        let message =
+            format!("fleet {} was restored from a backup as {id}; its nodes must enrol and be approved again", old.id);
         let epochs = BTreeMap::from([(epoch, wrapped)]);
         let founded_ms = self.now_ms;
         self.fleet = Some(Fleet { id, founded_ms, root: old.root, intermediates, keys, epochs, epoch, former: None });
@@ -181,8 +182,8 @@ impl Node {
 
     /// Returns the phase and message of a node that has no verified key.
     pub(crate) fn while_unproven(&self) -> (Phase, String) {
-        let text = "its record comes from a backup, and its machine has to prove anew who it is: its agent does so by \
-                    itself, then approve the new entry with --replace";
+        let text = "its record comes from a backup, so its machine must enrol again: its agent does so automatically; \
+             then approve the new entry with --replace";
         (Phase::PendingApproval, text.into())
     }
 }

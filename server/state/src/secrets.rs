@@ -71,7 +71,7 @@ impl State {
         match lost {
             None => Ok(()),
             Some(secret) => {
-                let problem = format!("data key {} is no more, try again", secret.sealed.epoch);
+                let problem = format!("data key {} no longer exists; try again", secret.sealed.epoch);
                 Err(Refusal::Epoch(problem))
             }
         }

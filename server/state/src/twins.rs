@@ -160,8 +160,8 @@ impl State {
         let all = self.index.with_machine_id(&node.facts.machine_id).filter_map(|id| self.nodes.get(id));
         let other = all.filter(|other| other.is_proven()).find(|other| other.id != node.id)?;
         Some(format!(
-            "it has the same /etc/machine-id as {}: DHCP servers and network plugins may take them for one machine. \
-             Empty that file in the image. On a machine that runs: truncate -s 0 /etc/machine-id; rm -f \
+            "it has the same /etc/machine-id as {}: DHCP servers and network plugins may treat them as one \
+             machine. Empty that file in the image. On a running machine: truncate -s 0 /etc/machine-id; rm -f \
              /var/lib/dbus/machine-id; reboot",
             other.label()
         ))

@@ -25,7 +25,7 @@ const UPGRADE_RESTS_MS: u64 = 10 * MINUTE_MS;
 const QUIET_MS: u64 = 20_000;
 
 /// The prefix of events that report corrected drift.
-pub(crate) const SET_AGAIN: &str = "what was set had been undone, and is set again";
+pub(crate) const SET_AGAIN: &str = "configuration drift was corrected";
 
 impl State {
     /// Returns the settings that the leader must reconcile in the cluster's API, if a check is due.
@@ -155,7 +155,7 @@ impl State {
             minutes @ ..120 => format!("{minutes} min"),
             minutes => format!("{} h", minutes.div_ceil(60)),
         };
-        format!("{SET_AGAIN} (it was right {span} ago)")
+        format!("{SET_AGAIN} (last correct {span} ago)")
     }
 }
 

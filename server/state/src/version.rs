@@ -50,8 +50,8 @@ pub fn needed(command: &Command) -> Version {
 /// The state has a version that only a newer binary supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "the fleet's state has version {0}, and this program knows {newest} at most: install the one that the other servers run (`muster server \
-     list`), or a later one",
+    "the fleet's state has version {0}, but this binary supports at most {newest}: install the release that the \
+     other servers run (`muster server list`), or a later one",
     newest = newest()
 )]
 pub struct Unknown(Version);

@@ -48,7 +48,7 @@ fn audit_records_form_hash_chain() {
         );
     }
     let log = &world.state.audit;
-    assert_eq!(log.latest.len(), limits::AUDIT_RECORDS_IN_STATE, "the oldest are on the servers' disks alone");
+    assert_eq!(log.latest.len(), limits::AUDIT_RECORDS_IN_STATE, "older records exist only on the servers' disks");
     let mut previous: Option<&AuditRecord> = None;
     for record in &log.latest {
         if let Some(previous) = previous {

@@ -80,7 +80,10 @@ fn renewals_are_serialized_and_exclude_etcd_joins() {
 fn down_control_plane_blocks_renewal_until_expiry_or_force() {
     let (mut world, [one, two, three]) = (formed(), planes());
     says(&mut world, &three, 80, &["kube-apiserver"]);
-    assert_eq!(hindrance(&world, &one), Some(Hindrance::Down("cp3".into(), "its kube-apiserver does not run".into())));
+    assert_eq!(
+        hindrance(&world, &one),
+        Some(Hindrance::Down("cp3".into(), "its kube-apiserver is not running".into()))
+    );
     assert_eq!(hindrance(&world, &three), None, "nothing else is down");
     leave(&mut world, &three);
     assert!(world.apply(renew(&one)).is_err() && world.apply(renew(&three)).is_err());
@@ -130,7 +133,10 @@ fn disconnected_node_keeps_renewal_permit_until_released() {
             world.done(free(one.clone()))
         }
         assert_eq!((world.job(number).state, hindrance(&world, &two)), (JobState::Cancelled, None));
-        assert!(world.state.needs_renewal(world.node(&one), world.now_ms), "its programs may use the old ones");
+        assert!(
+            world.state.needs_renewal(world.node(&one), world.now_ms),
+            "its components may still use the old certificates"
+        );
     }
 }
 

@@ -40,7 +40,7 @@ fn minority_replica_is_flagged_in_any_report_order() {
         assert!(comparison.condemns(&world::digest(8)) && !comparison.condemns(&world::digest(7)));
         assert!(!comparison.disputed);
         world.done(say(third));
-        assert_eq!(told(&world).len(), 1, "told twice");
+        assert_eq!(told(&world).len(), 1, "the event was emitted twice");
     }
 }
 
@@ -71,7 +71,7 @@ fn comparison_accepts_only_voters_and_keeps_latest_windows() {
     }
     assert_eq!(world.state.comparisons.len(), limits::COMPARISONS_KEPT);
     world.done(compare(2, 256, 7));
-    assert!(!world.state.comparisons.contains_key(&256), "a late word opens no old window");
+    assert!(!world.state.comparisons.contains_key(&256), "a late report does not reopen an old window");
 }
 
 fn sampled(state: &State) -> Vec<[u8; 32]> {

@@ -24,7 +24,7 @@ fn cluster_deletion_removes_records_and_frees_name() {
     assert!(state.clusters.keys().all(|id| id.as_str() == "c2") && state.tasks(&"c1".into()).next().is_none());
     assert!(state.nodes_of(&"c1".into()).next().is_none() && state.nodes.len() == 1, "one waits for an operator");
     let keys_of = |secret: &str| secret.contains("c1");
-    assert!(state.secrets().all(|(name, _)| !keys_of(&name.to_string())), "a key of its authorities is left");
+    assert!(state.secrets().all(|(name, _)| !keys_of(&name.to_string())), "a CA key of the deleted cluster remains");
     let told = state.events.iter().find(|event| event.reason == Reason::ClusterDeleted).expect("an event");
     assert!(told.warning && told.message.contains("5 nodes") && told.message.ends_with("built anew"), "{told:?}");
     assert_eq!(world.enrol(9, Some(token)), Err(Refusal::TokenRevoked("t-late".into())));
@@ -46,7 +46,7 @@ fn deleting_cluster_with_connected_agents_requires_force() {
         let facts = world.node(&id).facts.clone();
         world.done(RecordHello { stream, ..hello(&id, facts) });
     }
-    let refused = world.apply(delete("c1", false)).expect_err("it is at work");
+    let refused = world.apply(delete("c1", false)).expect_err("the cluster is in use");
     assert_eq!(refused, Refusal::ClusterInUse { name: "c1".into(), node: "cp1".into(), attached: 2 });
     assert!(refused.to_string().contains("(cp1 and 1 more)"), "{refused}");
     world.done(delete("c1", true));

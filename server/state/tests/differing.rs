@@ -25,7 +25,7 @@ fn mk_waiting() -> (World, NodeId, TokenId) {
             let _ = world.command(CommandEnvelope { request: None, command });
         }
     }
-    panic!("it gets no token");
+    panic!("the worker got no bootstrap token");
 }
 
 fn see(world: &mut World, token: &TokenId, differs: Option<TokenDifference>) {
@@ -61,7 +61,7 @@ fn missing_token_is_replaced_unless_join_has_started() {
         assert_eq!((state(&world, &second), events(&world, "TokenDiffers")), (BootstrapTokenState::Present, 2));
         assert_eq!(world.state.bootstrap_tokens[&second].differs, Some(word));
         see(&mut world, &second, Some(word));
-        assert_eq!(events(&world, "TokenDiffers"), 2, "the same again is no news");
+        assert_eq!(events(&world, "TokenDiffers"), 2, "a repeated report emits no event");
         see(&mut world, &second, None);
         assert_eq!((world.state.bootstrap_tokens[&second].differs, events(&world, "TokenAgrees")), (None, 1));
     }

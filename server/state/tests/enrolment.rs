@@ -89,7 +89,7 @@ fn pending_machines_are_limited_per_network() {
         world.state.apply_command(world.now_ms, from(number, format!("2001:db8::{number:x}"))).unwrap();
     }
     let full = world.apply(from(9_000, "2001:db8::ffff:1".into())).unwrap_err();
-    assert_eq!(full.word(), "QueueFull", "whoever has one address of a network has all of them");
+    assert_eq!(full.word(), "QueueFull", "all addresses of a /64 share one limit");
     assert!(!world.done(from(9_001, "2001:db8:0:1::1".into())).admitted);
 }
 
@@ -223,7 +223,7 @@ fn tokens_applied_with_spec_are_stored_only_where_needed() {
     assert_eq!(live(&world), ["n1 [a-n1]", "n2 [a-n2]"]);
     assert!(world.enrol(1, Some(shown("a-n1"))).unwrap().admitted);
     assert_eq!(apply(&mut world, node_tokens("b", &["n1", "n2"])), Ok(2), "the text is the same");
-    assert_eq!(live(&world), ["n2 [a-n2]"], "one is here, the other has a token");
+    assert_eq!(live(&world), ["n2 [a-n2]"], "n1 is enrolled and n2 already has a token");
     apply(&mut world, NodeTokens { replace: true, ..node_tokens("c", &["n1", "n2"]) }).unwrap();
     assert_eq!(live(&world), ["n2 [c-n2]"]);
     assert_eq!(world.enrol(2, Some(shown("a-n2"))), Err(Refusal::TokenRevoked("a-n2".into())));
@@ -287,7 +287,7 @@ fn duplicate_uuid_requires_approval_despite_token() {
     twin.facts.uuid = facts(1).uuid.to_uppercase();
     let enrolled = world.done(twin);
     assert!(!enrolled.admitted && enrolled.message.contains("UUID"), "{}", enrolled.message);
-    assert!(world.node(&first).placement().is_some(), "nothing of the first one moves");
+    assert!(world.node(&first).placement().is_some(), "the first node is unaffected");
     assert!(world.state.events.iter().any(|event| event.reason == Reason::DuplicateHardware && event.warning));
 }
 

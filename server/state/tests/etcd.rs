@@ -234,14 +234,14 @@ fn member_list_is_kept_while_etcd_is_unreachable() {
     world.done(nothing("refused"));
     let events = world.state.last_event;
     world.done(nothing("refused again"));
-    assert_eq!(world.state.last_event, events, "one word for it is enough");
+    assert_eq!(world.state.last_event, events, "a repeated failure emits no event");
     let seen = view(&world);
     assert_eq!((seen.members.len(), seen.since_ms, seen.is_current()), (1, since_ms, false));
     assert_eq!(seen.problem.map(|problem| problem.message).as_deref(), Some("refused"));
     assert_eq!(word(world.apply(remove("a"))), "Etcd");
     observe(&mut world, &[voter("a", 1)]);
     assert!(view(&world).is_current() && has_event(&world, "EtcdSeen"));
-    assert_eq!(view(&world).since_ms, since_ms, "they are what they were");
+    assert_eq!(view(&world).since_ms, since_ms, "the members are unchanged");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn failed_join_learner_is_removed_before_permit_release() {
     world.done(drop_learner("f", 2));
     let events = world.state.last_event;
     world.done(drop_learner("f", 2));
-    assert_eq!((view(&world).removals.len(), world.state.last_event), (1, events), "decided twice is decided once");
+    assert_eq!((view(&world).removals.len(), world.state.last_event), (1, events), "the command is idempotent");
     observe(&mut world, &left);
     assert_eq!(view(&world).removals.len(), 1, "it is not gone yet");
     assert_eq!(permit(&world).holder, Some(holder));
@@ -318,7 +318,7 @@ fn only_abandoned_unstarted_learner_is_removed_automatically() {
     assert_eq!(word(world.apply(drop_learner("a", 1))), "Etcd", "another id");
     assert_eq!(word(world.apply(drop_learner("f", 3))), "Etcd", "another URL than was seen");
     world.done(ObserveEtcd { cluster: c1(), after: 0, seen: EtcdSeen::Nothing("refused".into()) });
-    assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "what is known is not what is");
+    assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "the member list is stale");
 }
 
 #[test]
@@ -359,7 +359,7 @@ fn pending_removal_is_cancelled_when_members_change() {
     assert!(view(&world).removals.is_empty());
     let events = world.state.last_event;
     world.done(end);
-    assert_eq!(world.state.last_event, events, "late or twice is no harm");
+    assert_eq!(world.state.last_event, events, "a late or repeated command has no effect");
 }
 
 #[test]
@@ -386,8 +386,8 @@ fn stale_voter_blocks_only_its_own_machine_until_removed() {
     assert_eq!(word(world.apply(grant(&old))), "WrongPhase");
     world.done(remove("c"));
     assert_eq!(word(world.apply(grant(&old))), "WrongPhase", "it is still there");
-    assert_eq!(word(world.apply(grant(&new))), "WrongPhase", "nobody joins while somebody is taken out");
-    assert!(world.node(&old).message.contains("being taken out"), "{}", world.node(&old).message);
+    assert_eq!(word(world.apply(grant(&new))), "WrongPhase", "no join starts during a member removal");
+    assert!(world.node(&old).message.contains("being removed"), "{}", world.node(&old).message);
     observe(&mut world, &[voter("a", 1), voter("b", 2)]);
     world.done(grant(&old));
 }

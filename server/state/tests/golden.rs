@@ -24,7 +24,7 @@ fn snapshot_of(version: Version) -> PathBuf {
     golden(&format!("snapshot-{version}.json"))
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]
+#[expect(clippy::disallowed_methods, reason = "this variable allows tests to update golden files")]
 fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }
@@ -40,7 +40,7 @@ fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &
         fs::write(&path, &text).expect("a golden file");
     }
     let kept = fs::read_to_string(&path);
-    let kept = kept.unwrap_or_else(|err| panic!("{}: {err}; see the head of tests/golden.rs", path.display()));
+    let kept = kept.unwrap_or_else(|err| panic!("{}: {err}; see the module docs of tests/golden.rs", path.display()));
     assert_eq!(text, kept, "{name}: the stored encoding has changed");
     assert_eq!(&serde_json::from_str::<T>(&kept).expect("it decodes"), value);
 }
@@ -49,7 +49,11 @@ fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &
 fn command_encodings_match_golden_files() {
     let mut seen = BTreeSet::new();
     for (name, command) in samples::commands() {
-        assert!(name.starts_with(command.command.name()), "{name} is no {}", command.command.name());
+        assert!(
+            name.starts_with(command.command.name()),
+            "sample {name} does not contain the command {}",
+            command.command.name()
+        );
         seen.insert(command.command.name());
         frozen(&format!("command/{name}"), &command);
     }

@@ -22,7 +22,7 @@ fn refused(world: &mut World, create: CreateCluster) -> String {
 fn only_imported_cluster_accepts_kubeconfig() {
     let mut world = World::new();
     let made = CreateCluster { origin: Origin::Created, ..world::brought("c7") };
-    assert!(refused(&mut world, made).contains("only an imported cluster"));
+    assert!(refused(&mut world, made).contains("only allowed for an imported cluster"));
     world.done(world::brought("c7"));
     let cluster = &world.state.clusters[&id()];
     assert!(cluster.initialised && cluster.credentials.is_some());
@@ -58,7 +58,7 @@ fn credential_update_requires_next_revision_and_valid_data() {
     assert_eq!(world.state.clusters[&id()].credentials, Some(world::credentials(2)));
     let cluster = "c1".into();
     let refused = world.apply(SetCredentials { cluster, credentials: world::credentials(1) }).unwrap_err();
-    assert!(refused.to_string().contains("Muster made this cluster"), "{refused}");
+    assert!(refused.to_string().contains("Muster created this cluster"), "{refused}");
     let mut long = world::credentials(3);
     long.secret.sealed.bytes.0 = vec![0; limits::CREDENTIALS_MAX + 1];
     assert!(world.apply(SetCredentials { cluster: id(), credentials: long }).is_err());

@@ -205,7 +205,7 @@ fn unsupported_job_kind_or_locked_node_cancels_job() {
     let job_kinds = [JobKind::Init].into_iter().collect();
     world.done(RecordHello { job_kinds, ..world::hello(&plane, world.node(&plane).facts.clone()) });
     assert_eq!(world.job(number).state, JobState::Cancelled);
-    assert!(world.apply(inspect(&plane)).unwrap_err().to_string().contains("does not know jobs of kind inspect"));
+    assert!(world.apply(inspect(&plane)).unwrap_err().to_string().contains("does not support jobs of kind inspect"));
     assert_eq!(world.apply(snapshots::begin(1)).unwrap_err().word(), "WrongPhase");
     let number = world.done(inspect(&worker));
     world.done(LockNode { node: worker.clone(), reason: String::new() });
@@ -220,7 +220,7 @@ fn permit_cannot_be_freed_while_holder_is_connected() {
     attach(&mut world, &holder);
     let free =
         FreePermit { cluster: "c1".into(), kind: PermitKind::Init, holder: holder.clone(), reason: String::new() };
-    assert!(world.apply(free.clone()).unwrap_err().to_string().contains("is attached"));
+    assert!(world.apply(free.clone()).unwrap_err().to_string().contains("is connected"));
     world.done(RecordDetached { node: holder, stream: STREAM, how: StreamEnd::Unseen });
     world.done(free);
     assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("FreePermit"));

@@ -41,7 +41,7 @@ fn mk_initialised() -> World {
 #[test]
 fn control_plane_join_opens_window_and_blocks_key_rotation() {
     let mut world = mk_initialised();
-    assert!(!is_open(&world), "the first one reads nothing, and kubeadm has uploaded nothing");
+    assert!(!is_open(&world), "the first control plane needs no uploaded certificates");
     assert_eq!(uploaded_ms(&world.state), 0);
     let second = world.control_plane(2, "cp2");
     world.advance_to(&second, JobKind::JoinEtcd);
@@ -85,11 +85,11 @@ fn control_plane_join_command_keeps_window_open_until_expiry() {
     let (id, secret) = (TokenId::from("line"), world::secret(9));
     world.done(MintBootstrapToken { id: id.clone(), cluster: "c1".into(), purpose, secret, ttl_ms: HOUR_MS });
     assert!(is_open(&world) && world.apply(replace()).is_err());
-    assert!(to_make(&world).is_empty(), "whoever waits with it would find no certificates");
+    assert!(to_make(&world).is_empty(), "the token must wait for the certificate upload");
     world.done(moved(CertificatesStep::Uploaded));
     assert_eq!(to_make(&world), std::slice::from_ref(&id));
     world.now_ms += HOUR_MS;
-    assert!(is_open(&world), "it has not begun to live");
+    assert!(is_open(&world), "the token's lifetime has not started");
     for to in [TokenStep::Offered, TokenStep::Present] {
         world.done(MoveTokens { cluster: "c1".into(), tokens: vec![id.clone()], to });
     }

@@ -176,7 +176,7 @@ fn report_on_inactive_step_is_rejected() {
     assert_eq!(world.apply(skips.clone()).unwrap_err().word(), "WrongPhase", "etcd comes first");
     let before = world.state.clone();
     world.done(Report { attempt: 0, ..skips });
-    assert_eq!(world.state, before, "a report of an earlier attempt says nothing");
+    assert_eq!(world.state, before, "a report from an earlier attempt is ignored");
     world.done(LockNode { node: waiting, reason: String::new() });
     assert_eq!(world.apply(early).unwrap_err().word(), "Locked");
 }

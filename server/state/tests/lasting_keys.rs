@@ -91,8 +91,8 @@ fn rebooted_worker_keeps_record_rejoins_and_resumes_jobs() {
     let back = world.done(again.clone());
     assert!(back.admitted && back.node == id && back.certificate.is_none(), "{back:?}");
     assert_eq!(world.state.enrolment_tokens[&"t-pool".into()].used_by.len(), 1, "the token in its image is not used");
-    assert!(world.state.audit.latest.back().unwrap().what.starts_with("the lasting key of node"));
-    assert_eq!(world.done(again).node, id, "the answer may be lost");
+    assert!(world.state.audit.latest.back().unwrap().what.starts_with("the device key of node"));
+    assert_eq!(world.done(again).node, id, "a retry after a lost response is idempotent");
     let node = world.node(&id);
     assert!(node.is_returning() && !node.has_joined() && node.identity.sealing_key == Bytes(vec![20, 20]));
     assert!(!world.state.is_due(node, world.job(order)));
@@ -153,7 +153,7 @@ fn device_key_copied_from_running_node_is_invalidated() {
     let copy = world.done(boot(20, Some(TPM))).node;
     attach(&mut world, &id);
     assert_eq!(claim(&world, &copy), Some(Claim::Copied));
-    assert!(world.state.events.iter().any(|event| event.warning && event.message.contains("lasting key was copied")));
+    assert!(world.state.events.iter().any(|event| event.warning && event.message.contains("device key was copied")));
     assert!(world.apply(renewal(&world, &id, None)).is_err(), "the one that answers may be a thief without the TPM");
     lose_power(&mut world, &id);
     world.done(RemoveNode { node: copy, reason: String::new(), force: false });
@@ -168,7 +168,7 @@ fn node_is_locked_when_original_returns_after_copy() {
     lose_power(&mut world, &id);
     world.done(boot(20, Some(TPM)));
     assert_eq!(world.done(boot(9, Some(TPM))).certificate, None);
-    assert!(world.node(&id).locked.as_ref().is_some_and(|why| why.contains("a second machine has its lasting key")));
+    assert!(world.node(&id).locked.as_ref().is_some_and(|why| why.contains("a second machine has its device key")));
 }
 
 #[test]
@@ -259,11 +259,11 @@ fn control_plane_gets_no_device_key_and_needs_approval() {
 fn new_certificate_requires_device_key_signature() {
     let (mut world, id) = with_worker(World::new(), Some(TPM));
     for other in [None, Some(ProvedKey { key: digest(201), ..TPM })] {
-        assert!(world.apply(renewal(&world, &id, other)).unwrap_err().to_string().contains("lasting key"));
+        assert!(world.apply(renewal(&world, &id, other)).unwrap_err().to_string().contains("device key"));
     }
-    assert!(world.done(boot(9, None)).certificate.is_some(), "what it has, it gets again");
+    assert!(world.done(boot(9, None)).certificate.is_some(), "the existing certificate is returned again");
     world.now_ms += 2 * world::DAY_MS;
-    assert!(world.apply(boot(9, None)).unwrap_err().to_string().contains("lasting key"));
+    assert!(world.apply(boot(9, None)).unwrap_err().to_string().contains("device key"));
     world.done(boot(9, Some(TPM)));
     world.done(renewal(&world, &id, Some(TPM)));
 }
@@ -279,7 +279,10 @@ fn firmware_key_is_bound_once_and_requires_pool_setting() {
     world.done(world.confirmation(&id, digest(102)));
     assert!(world.state.wants_firmware_key(world.node(&id)), "a key in a TPM is bound at admission alone");
     world.done(renewal(&world, &id, Some(FIRMWARE)));
-    assert!(world.state.wants_firmware_key(world.node(&id)), "a thief must use its next key, and so show itself");
+    assert!(
+        world.state.wants_firmware_key(world.node(&id)),
+        "the key is bound only after the renewed identity is used"
+    );
     world.done(world.confirmation(&id, digest(103)));
     assert!(!world.state.wants_firmware_key(world.node(&id)));
     assert!(world.apply(renewal(&world, &id, Some(ProvedKey { key: digest(201), ..FIRMWARE }))).is_err());
@@ -287,7 +290,7 @@ fn firmware_key_is_bound_once_and_requires_pool_setting() {
     allow_firmware(&mut world, false);
     lose_power(&mut world, &id);
     let machine = world.done(boot(20, Some(TPM))).node;
-    assert_eq!(claim(&world, &machine), Some(Claim::NotAllowed), "whatever it calls the key now");
+    assert_eq!(claim(&world, &machine), Some(Claim::NotAllowed), "even if the machine now claims a TPM key");
     allow_firmware(&mut world, true);
     world.done(Sweep {});
     assert_eq!(world.node(&id).identity.key, digest(20));

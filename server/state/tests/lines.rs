@@ -92,10 +92,10 @@ fn second_csr_is_denied_and_revokes_token() {
     }
     let token = &world.state.bootstrap_tokens[&TokenId::from("line")];
     assert_eq!(token.state, BootstrapTokenState::Ending);
-    assert!(token.requests.len() <= 4, "a thief fills the record");
+    assert!(token.requests.len() <= 4, "an attacker can grow the record without bound");
     assert_eq!(events(&world, "JoinLineStolen"), 1);
-    assert!(events(&world, "CsrDenied") <= 4, "a thief fills the events");
-    assert!(is_denied(&ask(&mut world, "u1", &honest())), "if nothing has been done about it yet");
+    assert!(events(&world, "CsrDenied") <= 4, "an attacker can flood the events");
+    assert!(is_denied(&ask(&mut world, "u1", &honest())), "the first CSR is now denied too");
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn unexpected_csr_with_join_command_token_is_denied() {
         let mut world = mk_printed();
         assert!(is_denied(&ask(&mut world, "thief", &attack)), "{what}");
         assert_eq!(events(&world, "CsrDenied"), 1, "{what}");
-        assert!(is_denied(&ask(&mut world, "own", &honest())), "{what}: the token is in two hands");
+        assert!(is_denied(&ask(&mut world, "own", &honest())), "{what}: the token was used twice");
         assert_eq!(events(&world, "JoinLineStolen"), 1, "{what}");
     }
 }
@@ -179,5 +179,5 @@ fn file_discovery_join_command_follows_same_csr_rules() {
     assert!(is_denied(&ask(&mut world, "u1", &of("line"))));
     assert_eq!(ask(&mut world, "u2", &of("file")), CsrDecision::Approve);
     assert!(is_denied(&ask(&mut world, "u3", &of("file"))));
-    assert_eq!(state_of(&world, "file"), BootstrapTokenState::Ending, "two hands hold it");
+    assert_eq!(state_of(&world, "file"), BootstrapTokenState::Ending, "the token was used twice");
 }

@@ -124,7 +124,7 @@ pub(crate) fn attacks(claim: &CsrClaim) -> Vec<(&'static str, CsrClaim)> {
         ("another role's group", CsrClaim { groups: other, ..claim.clone() }),
         ("a requester in more groups", CsrClaim { groups: more, ..claim.clone() }),
         ("nothing readable", CsrClaim { content: None, ..claim.clone() }),
-        ("a name without end", with(&|content| content.others.push("x".repeat(10_000)))),
+        ("an oversized name", with(&|content| content.others.push("x".repeat(10_000)))),
     ]
 }
 
@@ -161,7 +161,7 @@ fn node_token_cannot_request_another_nodes_certificate() {
     world.advance_to(&b, JobKind::JoinWorker);
     let name_b = node_name(&world, &b);
     assert!(is_denied(&ask(&mut world, "u", &honest(&name_b, &token_a))));
-    assert!(world.node(&b).locked.is_none() && world.node(&b).requests.is_empty(), "{a}'s token is not {b}'s matter");
+    assert!(world.node(&b).locked.is_none() && world.node(&b).requests.is_empty(), "{a}'s token must not affect {b}");
 }
 
 #[test]
@@ -177,10 +177,10 @@ fn second_csr_revokes_token_without_locking_node() {
     for uid in 3..200 {
         assert!(is_denied(&ask(&mut world, &format!("u{uid}"), &claim)));
     }
-    assert!(world.node(&id).requests.len() <= 4, "a thief fills the record");
+    assert!(world.node(&id).requests.len() <= 4, "an attacker can grow the record without bound");
     assert!(
         world.state.events.iter().filter(|event| event.reason == Reason::CsrDenied).count() <= 4,
-        "a thief fills the events"
+        "an attacker can flood the events"
     );
 }
 
@@ -288,7 +288,7 @@ fn joined_node_readiness_follows_kubernetes_api() {
         let Some(command) = world::friendly::next_for(&world.state, world.node(&id)) else { break };
         world.command(muster_state::CommandEnvelope { request: None, command });
     }
-    assert_eq!(world.node(&id).phase, Phase::Ready, "its agent says so, and nobody else anything");
+    assert_eq!(world.node(&id).phase, Phase::Ready, "only the agent has reported so far");
     let seen = |ready: bool, uid: &str| {
         let message = if ready { "" } else { "KubeletNotReady: no network plugin" };
         Some(ApiNode { uid: uid.into(), ready, message: message.into(), kubelet_version: "v1.36.2".into() })
@@ -298,7 +298,7 @@ fn joined_node_readiness_follows_kubernetes_api() {
         let node = world.node(&id);
         (node.phase, node.message.clone())
     };
-    assert_eq!(observe(&mut world, None).0, Phase::Ready, "what was never there is not gone");
+    assert_eq!(observe(&mut world, None).0, Phase::Ready, "a Node that was never observed does not count as deleted");
     assert_eq!(observe(&mut world, seen(true, "u1")).0, Phase::Ready);
     let (phase, message) = observe(&mut world, seen(false, "u1"));
     assert!(phase == Phase::WaitingForNodeReady && message.contains("no network plugin"), "{phase} {message}");

@@ -60,10 +60,10 @@ fn claimed_name_is_granted_only_if_free() {
         ("cp1", "the name cp1 is taken"),
         ("w-listed", "reserved in the cluster file"),
         ("w9", "reserved by a token"),
-        ("kubernetes", "that of the API server"),
-        ("c1", "that of the API server"),
+        ("kubernetes", "reserved for the API server"),
+        ("c1", "reserved for the API server"),
         ("localhost", "no host name of its own"),
-        ("a2; approve it", "other characters"),
+        ("a2; approve it", "characters other than"),
     ]) {
         waits(&mut world, machine, hostname, why);
     }
@@ -100,7 +100,7 @@ fn removed_node_name_stays_reserved_after_machine_returns() {
     assert!(matches!(own, ClaimedName::Offered(..)), "{own:?}");
     world.done(ApproveNode { pool: Some("queue".into()), name: Some(name("b1")), ..world.approval(&back) });
     assert!(world.state.removed_nodes.is_empty());
-    waits(&mut world, 2, "a1", "was another node's");
+    waits(&mut world, 2, "a1", "was used by another node");
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn full_past_names_list_disables_claimed_names() {
     past.names = (0..limits::PAST_NAMES_MAX).map(|number| name(&format!("n{number}"))).collect();
     remove(&mut world, &node);
     assert_eq!(world.state.clusters[&"c1".into()].past_names.names.len(), limits::PAST_NAMES_MAX);
-    waits(&mut world, 2, "a1", "does not know all names");
+    waits(&mut world, 2, "a1", "past node names is incomplete");
 }
 
 #[test]

@@ -35,11 +35,11 @@ fn user_key_is_valid_until_revoked() {
     world.done(RenewOperator { name: "ann".into(), key: digest(2) });
     assert!(
         world.apply(RenewOperator { name: "ann".into(), key: digest(3) }).is_err(),
-        "another key is another operator"
+        "a different key is a different user"
     );
     world.done(revoke("ann"));
     let told = world.state.events.back().unwrap();
-    assert!(told.warning && told.reason == Reason::OperatorRevoked && told.message.contains("operator ann"));
+    assert!(told.warning && told.reason == Reason::OperatorRevoked && told.message.contains("user ann"));
     assert_eq!(role(&world, "ann", 2), None);
     assert!(world.apply(RenewOperator { name: "ann".into(), key: digest(2) }).is_err());
     // A revoked name can be reused, but a revoked key cannot, under any name.

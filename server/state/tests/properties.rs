@@ -370,14 +370,14 @@ proptest! {
                 let control_plane = node.placement().is_some_and(|place| place.role == Role::ControlPlane);
                 let begun = !node.steps.is_empty();
                 let can_go_on = if cluster.initialised { helped || begun } else { control_plane };
-                prop_assert!(!can_go_on || node.has_joined(), "{} rests at {}: {}", node.id, node.phase, node.message);
+                prop_assert!(!can_go_on || node.has_joined(), "{} is stuck in {}: {}", node.id, node.phase, node.message);
                 prop_assert!(node.steps.iter().all(|step| !can_go_on || step.state == JobState::Done));
             }
         }
         // The leader's server management work has also finished.
         prop_assert!(!world.state.is_epoch_due());
         for server in world.state.servers_that_are(ServerStanding::Voter) {
-            prop_assert!(world.state.holds_data_keys(server.id), "server {} votes and can open nothing", server.id);
+            prop_assert!(world.state.holds_data_keys(server.id), "server {} is a voter but has no data keys", server.id);
         }
         invariants::check(&world.state);
     }

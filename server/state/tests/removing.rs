@@ -47,7 +47,7 @@ fn denied_machine_with_new_key_and_token_needs_approval() {
     let again = Enrol { candidate: "again".into(), key: digest(77), ..enrol(1, Some(token)) };
     let enrolled = world.done(again);
     assert!(!enrolled.admitted);
-    assert!(!enrolled.message.contains("not ours"), "marks are no secret, and reasons are: {}", enrolled.message);
+    assert!(!enrolled.message.contains("not ours"), "the denial reason must not leak: {}", enrolled.message);
     assert_eq!(world.state.removed_like(&digest(77), &facts(1)).unwrap().reason, "not ours");
     let (cluster, pool) = (Some("c1".into()), Some("workers".into()));
     world.done(ApproveNode { cluster, pool, ..world.approval(&enrolled.node) });

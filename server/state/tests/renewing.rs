@@ -42,7 +42,7 @@ fn token_is_renewed_when_too_little_time_remains_to_join() {
     assert_eq!(due(&world, true), []);
     world.now_ms += 1;
     assert_eq!(due(&world, true), std::slice::from_ref(&token));
-    assert_eq!(due(&world, false), [], "a machine that is away gets another one when it is back");
+    assert_eq!(due(&world, false), [], "a disconnected machine gets a new token when it reconnects");
     world.now_ms = record(&world, &token).expires_ms;
     assert_eq!(due(&world, true), [], "it is too late");
 }
@@ -57,12 +57,12 @@ fn recorded_expiry_matches_secret_throughout_renewal() {
         (record(&world, &token).expires_ms, record(&world, &token).written_end_ms()),
         (first_ms, world.now_ms + HOUR_MS)
     );
-    assert_eq!(due(&world, false), std::slice::from_ref(&token), "a leader that died in between is taken up");
+    assert_eq!(due(&world, false), std::slice::from_ref(&token), "an interrupted renewal is resumed");
     go(&mut world, &token, TokenStep::Renewed);
     assert_eq!((record(&world, &token).expires_ms, record(&world, &token).renewal_ms), (world.now_ms + HOUR_MS, 0));
     assert_eq!(due(&world, true), []);
     go(&mut world, &token, TokenStep::Renewed);
-    assert_eq!(record(&world, &token).expires_ms, world.now_ms + HOUR_MS, "twice or late does no harm");
+    assert_eq!(record(&world, &token).expires_ms, world.now_ms + HOUR_MS, "a late or repeated command has no effect");
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn request_id_reuse_with_different_content_is_rejected() {
     assert_eq!(world.command(other).reply, Err(Refusal::RequestReused("r1".into())));
     let mut elsewhere = create("r1", 2, "c3");
     elsewhere.request.as_mut().unwrap().caller = "spiffe://fleet/operator/bert".into();
-    assert!(world.command(elsewhere).reply.is_ok(), "another caller has ids of his own");
+    assert!(world.command(elsewhere).reply.is_ok(), "request IDs are scoped to the caller");
 }
 
 #[test]

@@ -64,7 +64,11 @@ fn restore_reseals_every_secret() {
     world.done(world::brought("c9"));
     let state = world.state;
     let names: Vec<SecretName> = state.secrets().map(|(name, _)| name).collect();
-    assert_eq!(names.len(), count_sealed(&serde_json::to_value(&state).unwrap()), "one of them is in no list");
+    assert_eq!(
+        names.len(),
+        count_sealed(&serde_json::to_value(&state).unwrap()),
+        "`State::secrets` misses a sealed secret"
+    );
     assert!(names.iter().any(|name| matches!(name, SecretName::BootstrapToken(..))));
     assert!(names.contains(&SecretName::Credentials("c9".into())));
     assert!(names.contains(&SecretName::Manifests("c1".into())));
@@ -142,7 +146,7 @@ fn restore_invalidates_all_node_keys() {
     assert!(!enrolled.admitted && enrolled.certificate.is_none(), "an old key alone admits nobody");
     assert_ne!(enrolled.node, node);
     assert!(
-        enrolled.message.contains("this very key") && enrolled.message.contains("--replace"),
+        enrolled.message.contains("the same key") && enrolled.message.contains("--replace"),
         "{}",
         enrolled.message
     );
@@ -189,7 +193,7 @@ fn reapproved_machine_resumes_without_rejoining() {
     assert_eq!(waiting.phase, Phase::PendingApproval);
     assert!(
         world.state.joined_control_planes(&"c1".into()).next().is_none(),
-        "nobody who has not proved himself acts for a cluster"
+        "no control plane counts as joined before re-approval"
     );
     let queued = world.enrol_as(1, "01again", 101, None).node;
     world.approve(&queued, |_| ()).expect("approved");
@@ -200,7 +204,7 @@ fn reapproved_machine_resumes_without_rejoining() {
     assert_eq!(node.placement(), before.placement());
     assert_eq!((node.attempt, &node.steps, node.phase), (before.attempt, &before.steps, Phase::Ready));
     assert_eq!((node.identity.key, node.identity.generation), (digest(101), 1));
-    assert!(node.identity.previous.contains(&digest(1)), "the key of before is not to be shown again");
+    assert!(node.identity.previous.contains(&digest(1)), "the previous key is retired");
     assert_eq!(world.state.joined_control_planes(&"c1".into()).next().map(|node| &node.id), Some(&back));
     world.settle();
 }
@@ -225,7 +229,7 @@ fn machine_reinstalled_since_backup_rejoins_under_old_name() {
     restore(&mut world);
     let command = muster_state::command::Enrol { candidate: "04again".into(), key: digest(104), ..enrol(4, None) };
     let enrolled = world.done(command);
-    assert!(enrolled.message.contains("joins anew"), "{}", enrolled.message);
+    assert!(enrolled.message.contains("joins as a replacement"), "{}", enrolled.message);
     world.approve(&enrolled.node, |_| ()).expect("approved");
     let node = world.node(&enrolled.node);
     assert_eq!((node.placement().map(|now| &now.name), node.steps.len()), (Some(&place.name), 0));
@@ -240,7 +244,7 @@ fn restored_control_plane_cannot_be_approved_under_another_name() {
     restore(&mut world);
     let back = world.enrol_as(1, "01again", 101, None).node;
     let refused = world.approve(&back, |approval| approval.name = Some(name("cp9"))).unwrap_err();
-    assert!(refused.to_string().contains("may hold an etcd member"), "{refused}");
+    assert!(refused.to_string().contains("may have an etcd member"), "{refused}");
     let refused = world.approve(&back, |approval| approval.replace = false).unwrap_err();
     assert_eq!(refused.word(), "DuplicateHardware");
 }

@@ -82,7 +82,7 @@ fn node_token_readmits_machine_after_each_reboot() {
     assert!(matches!(thief, Err(Refusal::NameTaken { .. })), "other hardware: {thief:?}");
     world.done(RecordHello { stream: Some(STREAM), ..hello(&again.node, world::facts(9)) });
     let twin = world.done(back(9, 4, Some(token.clone())));
-    assert!(!twin.admitted, "the node is there: an operator looks");
+    assert!(!twin.admitted, "approval is required while the node is connected");
     assert_eq!(world.apply(back(9, 5, Some(token))), Err(Refusal::TokenSpent("t-diskless".into())));
 }
 

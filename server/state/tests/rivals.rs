@@ -66,7 +66,7 @@ fn key_on_other_hardware_is_rejected_or_locks_node() {
     assert!(reason.contains("UUID uuid-3, before UUID uuid-2") && reason.contains("muster-agent reset"), "{reason}");
     world.done(UnlockNode { node: node.clone() });
     world.done(shown(3, 4, 5));
-    assert!(world.node(&node).locked.is_none(), "the operator's word counts");
+    assert!(world.node(&node).locked.is_none(), "unlocking accepts the new hardware");
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn competing_agents_lock_node_but_restart_does_not() {
     for restart in [1, 1, 2, 3, 2] {
         world.done(shown(restart));
     }
-    assert!(world.node(&node).locked.is_none(), "a hello that was carried out late is no second agent");
+    assert!(world.node(&node).locked.is_none(), "a delayed hello does not count as a second agent");
     assert!(world.state.events.iter().any(|event| event.reason == Reason::AgentsCollide && event.warning));
     world.done(shown(3));
     assert!(world.node(&node).locked.as_ref().expect("locked").contains("two agents"));
@@ -137,7 +137,7 @@ fn short_hello_has_same_effect_as_full_hello() {
     for (instance, stream) in [(1, 6), (1, 4), (2, 7), (1, 8), (2, 9)] {
         world.now_ms += 1000;
         let (whole, mut state) = (first_hello(&node, instance, stream), world.state.clone());
-        let short = RecordSameHello::of(&whole, &state).expect("it says nothing new");
+        let short = RecordSameHello::of(&whole, &state).expect("the hello is unchanged");
         let mut expected = state.clone();
         assert_eq!(state.apply_command(world.now_ms, short), expected.apply_command(world.now_ms, whole));
         assert_eq!(state, expected, "run {instance} on stream {stream}");
@@ -166,7 +166,7 @@ fn short_hello_requires_unchanged_and_current_data() {
         change(&mut hello);
         assert_eq!(RecordSameHello::of(&hello, &world.state), None, "{number}");
     }
-    let short = RecordSameHello::of(&first_hello(&node, 1, 2), &world.state).expect("it says nothing new");
+    let short = RecordSameHello::of(&first_hello(&node, 1, 2), &world.state).expect("the hello is unchanged");
     world.done(RecordHello { boot_id: "of before".into(), ..hello(&node, facts(2)) });
     assert_eq!(world.apply(short.clone()).unwrap_err().word(), "SeenDiffers");
     world.done(first_hello(&node, 2, 3));

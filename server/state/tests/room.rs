@@ -46,7 +46,7 @@ impl Replicas {
                 return (number, refusal);
             }
         }
-        panic!("it goes on for ever, with {} bytes", self.bytes());
+        panic!("no command was rejected; the state has {} bytes", self.bytes());
     }
 }
 
@@ -60,7 +60,7 @@ fn full_state_rejects_additions_but_allows_deletions() {
 
     let cluster = |number: u8| world::create(&format!("more-{number}"));
     let (made, refused) = fleet.until_refused(cluster);
-    assert!(made > 3, "strangers leave room for operators");
+    assert!(made > 3, "unapproved machines leave space for users");
     assert!(refused.to_string().contains("`muster cluster delete`"), "{refused}");
     assert!(fleet.bytes() < ROOM / 2 + ROOM / 16, "{}", fleet.bytes());
     assert!(fleet.apply(enrol(0, None)).is_ok(), "a machine that is known only asks again");

@@ -138,7 +138,7 @@ fn finishing_ca_rotation_drops_certificates_of_old_ca() {
     issue(&mut world, &behind, 2);
     assert_eq!(world.state.nodes_behind().count(), 0);
     let stale = world.apply(rotate(1)).unwrap_err();
-    assert!(stale.to_string().contains("changed meanwhile"), "{stale}");
+    assert!(stale.to_string().contains("changed concurrently"), "{stale}");
     world.done(rotate(2));
     issue(&mut world, &ahead, 12);
     assert!(world.apply(rotate(3)).unwrap_err().to_string().contains("muster authority finish"));

@@ -41,7 +41,7 @@ fn only_founder_registers_itself_as_voter() {
     assert!(world.state.holds_data_keys(1));
     let events = world.state.last_event;
     world.done(record_server(1));
-    assert_eq!(world.state.last_event, events, "a start that is told twice is no second start");
+    assert_eq!(world.state.last_event, events, "recording the same start twice emits no event");
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn pending_server_can_change_address_but_not_sealing_key() {
     assert_eq!(world.apply(other).unwrap_err().word(), "ServerStanding");
     world.done(approve(2));
     world.done(request_server(2, None));
-    assert_eq!(world.state.servers[&2].address, "10.9.9.9:9446", "a member says where it is when it starts");
+    assert_eq!(world.state.servers[&2].address, "10.9.9.9:9446", "a member's address changes only at startup");
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn server_approval_requires_matching_fingerprint() {
     let again = world.done(request_server(2, None));
     assert_eq!((again.admitted, again.certificate), (true, Some(certificate.clone())));
     world.now_ms += DAY_MS;
-    assert_eq!(world.done(request_server(2, None)).certificate, None, "one that ran out is not given any more");
+    assert_eq!(world.done(request_server(2, None)).certificate, None, "an expired certificate is not returned");
     assert_eq!(world.done(issue(vec![3])).chain, vec![Bytes(vec![3])]);
 }
 
@@ -115,7 +115,11 @@ fn only_voters_get_data_keys_and_always_all_epochs() {
     let other = HandDataKeys { server: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 99]))]) };
     world.done(other);
     assert_eq!(world.state.last_event, events);
-    assert_eq!(world.state.fleet.as_ref().unwrap().epochs[&1][&2], keys.keys[&1], "what it has, it keeps");
+    assert_eq!(
+        world.state.fleet.as_ref().unwrap().epochs[&1][&2],
+        keys.keys[&1],
+        "existing key copies are not overwritten"
+    );
 }
 
 #[test]
@@ -190,7 +194,7 @@ fn data_key_handover_must_include_newly_started_epochs() {
     world.done(remove(2));
     let epoch = next_epoch(&world.state);
     world.done(epoch);
-    assert_eq!(world.apply(before).unwrap_err().word(), "Epoch", "they are not all any more");
+    assert_eq!(world.apply(before).unwrap_err().word(), "Epoch", "the new epoch's key is missing");
     let keys = hand_over(&world.state, 3);
     world.done(keys);
     assert!(world.state.holds_data_keys(3));

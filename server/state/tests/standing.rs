@@ -77,7 +77,7 @@ fn approval_with_stale_key_or_facts_is_rejected() {
     let mut changed = enrol(1, None);
     changed.facts.hostname = "another".into();
     world.done(changed);
-    assert_eq!(world.apply(seen), Err(Refusal::SeenDiffers { what: "what the machine claims".into() }));
+    assert_eq!(world.apply(seen), Err(Refusal::SeenDiffers { what: "the machine's facts".into() }));
     let seen = approval(&world, &node);
     let mut reseals = enrol(1, None);
     reseals.facts.hostname = "another".into();
@@ -272,7 +272,7 @@ fn hello_confirms_renewed_key_and_records_nothing_for_clone() {
     assert_eq!((world.node(&node).identity.generation, world.node(&node).identity.key), (2, digest(101)));
     let seen = world.node(&node).clone();
     assert_eq!(world.apply(shown(102)).unwrap_err().word(), "SeenDiffers");
-    assert_eq!(world.node(&node), &seen, "nothing is recorded of a key that is nobody's");
+    assert_eq!(world.node(&node), &seen, "a hello with an unknown key records nothing");
     world.done(RecordHello { boot_id: "boot-of-the-copy".into(), ..shown(2) });
     assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
     assert_eq!(world.node(&node).boot_id, seen.boot_id);
@@ -387,7 +387,7 @@ fn failed_preflight_is_reevaluated_after_spec_change() {
     let mut spec = world::spec("c1");
     spec.kubernetes.version = "v1.37.0".into();
     world.done(UpdateCluster::new("c1".into(), 1, spec));
-    assert_ne!(world.node(&node).preflight_judged, revision, "nobody would look at it again");
+    assert_ne!(world.node(&node).preflight_judged, revision, "the preflight report would never be evaluated again");
     world.done(JudgePreflight { node: node.clone(), revision, problem: String::new() });
     assert!(world.node(&node).preflight_passed);
 }

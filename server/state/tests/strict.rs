@@ -99,14 +99,14 @@ fn sole_csr_is_approved_once_token_is_unusable() {
     world.now_ms += HOUR_MS / 10;
     assert!(is_held(&ask(&mut world, "u1", &claim)), "the link is down: the Secret is there still");
     delete(&mut world);
-    assert!(is_held(&ask(&mut world, "u1", &claim)), "API servers remember it");
+    assert!(is_held(&ask(&mut world, "u1", &claim)), "API servers still cache the token");
     world.now_ms += TOKEN_FORGOTTEN_MS - 1;
     assert_eq!(look(&world, "u1", &claim), NextAction::AwaitCaches);
     assert!(is_held(&ask(&mut world, "u1", &claim)));
     world.now_ms += 1;
     assert_eq!(look(&world, "u1", &claim), NextAction::CheckOtherRequests);
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
-    assert_eq!(look(&world, "u1", &claim), NextAction::Decide, "what is decided is done, as often as it takes");
+    assert_eq!(look(&world, "u1", &claim), NextAction::Decide, "a decided CSR needs no further wait");
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve, "a new leader asks again");
     let node = world.node(&id);
     assert!(node.requests.len() == 1 && node.requests[0].approved && node.requests[0].hold == Hold::Approved);
@@ -244,7 +244,7 @@ fn join_failure_after_csr_approval_emits_warning() {
     assert!(has_event(&world, "CertificateDoubted") && world.node(&id).locked.is_none());
     let (mut world, id, ..) = mk_almost();
     fails(&mut world, &id);
-    assert!(!has_event(&world, "CertificateDoubted"), "nobody has one");
+    assert!(!has_event(&world, "CertificateDoubted"), "no certificate was issued");
 }
 
 fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
@@ -317,7 +317,7 @@ fn two_csrs_of_one_join_command_are_both_denied() {
         assert!(is_denied(&ask(&mut world, uid, &claim)));
     }
     let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == Reason::JoinLineStolen).collect();
-    assert!(stolen.len() == 1 && stolen[0].message.contains("nobody has got a certificate"), "{stolen:?}");
+    assert!(stolen.len() == 1 && stolen[0].message.contains("no certificate was issued"), "{stolen:?}");
     delete(&mut world);
     world.now_ms += TOKEN_FORGOTTEN_MS;
     assert!(is_denied(&ask(&mut world, "u1", &claim)));

@@ -70,7 +70,7 @@ fn hardware_id_shared_by_two_nodes_identifies_neither() {
     let mut world = World::new();
     let first = world.worker(1);
     let second = come(&mut world, 2, same_serial(2));
-    assert_eq!(likeness(&world, &second), Some(Likeness::Unclear), "one mark says yes, and two say no");
+    assert_eq!(likeness(&world, &second), Some(Likeness::Unclear), "one identifier matches and two differ");
     world.done(ApproveNode { beside: true, ..world.approval(&second) });
     let third = come(&mut world, 3, same_serial(3));
     assert_eq!(likeness(&world, &third), None);
@@ -140,7 +140,7 @@ fn disconnected_worker_is_not_replaced_while_node_is_ready() {
     let refused = world.apply(ApproveNode { replace: true, ..world.approval(&copy.node) });
     assert!(matches!(refused, Err(Refusal::NeedsForce(_))), "{refused:?}");
     see(&mut world, LinkCondition::Unreachable, true);
-    assert!(returns(&world), "what a link said before it went down holds nobody back");
+    assert!(returns(&world), "stale readiness from an unreachable API does not block a return");
     see(&mut world, LinkCondition::Connected, false);
     world.done(Sweep {});
     assert_eq!(world.node(&copy.node).label(), "w1");

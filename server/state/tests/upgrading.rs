@@ -47,7 +47,7 @@ fn version_activation_requires_all_servers_and_allows_earlier_rollback() {
     starts(&mut world, 1, next());
     assert_eq!(world.done(FinishUpgrade {}), next());
     assert_eq!((world.state.version, world.state.upgrade()), (next(), Upgrade::None));
-    assert_eq!(world.done(FinishUpgrade {}), next(), "said twice");
+    assert_eq!(world.done(FinishUpgrade {}), next(), "the command is idempotent");
 }
 
 #[test]
@@ -71,5 +71,5 @@ fn old_binary_is_rejected_after_version_activation() {
     assert_eq!(world.apply(request_server(4, Some("s4"))), Err(too_old));
     let read = State::from_snapshot(&world.state.to_snapshot().unwrap()).unwrap_err().to_string();
     assert!(read.contains(&format!("version {}", next())) && read.contains("muster server list"), "{read}");
-    assert!(world.state.version.check().is_err(), "who applied the entry stops");
+    assert!(world.state.version.check().is_err(), "an old server that applied the entry must stop");
 }

@@ -65,7 +65,7 @@ fn settings_are_checked_daily_and_after_control_plane_change() {
     assert_eq!(check(&mut world, ""), (false, None, None));
     world.now_ms += 3 * 3_600_000 - 2;
     runs(&mut world, PLANES[1], "v1.37.0");
-    let told = "what was set had been undone, and is set again (it was right 3 h ago): a binding";
+    let told = "configuration drift was corrected (last correct 3 h ago): a binding";
     assert_eq!(check(&mut world, "a binding"), (true, None, Some(told.into())));
 }
 

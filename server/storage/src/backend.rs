@@ -87,7 +87,7 @@ impl Backend for Box<dyn Backend> {
 }
 
 #[cfg(any(test, feature = "testing"))]
-#[allow(missing_docs, reason = "its readers are tests")]
+#[allow(missing_docs, reason = "used only by tests")]
 pub mod memory;
 
 #[cfg(test)]

@@ -48,7 +48,7 @@ impl DataDirectory {
             .mode(0o600)
             .open(&lock_path)
             .map_err(Error::io("open", &lock_path))?;
-        keep_owner(&lock, path).map_err(Error::io("give away", &lock_path))?;
+        keep_owner(&lock, path).map_err(Error::io("chown", &lock_path))?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
@@ -95,7 +95,7 @@ impl DataDirectory {
             let text = read_small(&path)?;
             let number = text.strip_prefix(GENERATION_PREFIX).and_then(|rest| rest.strip_suffix('\n'));
             let number = number.and_then(|digits| digits.parse::<u64>().ok());
-            number.ok_or_else(|| Error::damaged(path.display().to_string(), "it is not a count of starts"))?
+            number.ok_or_else(|| Error::damaged(path.display().to_string(), "it is not a valid start counter"))?
         } else {
             0
         };

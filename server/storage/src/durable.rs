@@ -264,7 +264,7 @@ pub(super) fn last_batch(backend: &impl Backend) -> Result<u64, Error> {
     match found.as_deref().map(<[u8; 8]>::try_from) {
         None => Ok(0),
         Some(Ok(bytes)) => Ok(u64::from_be_bytes(bytes)),
-        Some(Err(_)) => Err(Error::damaged("the number of the last batch", "it is no number")),
+        Some(Err(_)) => Err(Error::damaged("the number of the last batch", "it is not a number")),
     }
 }
 

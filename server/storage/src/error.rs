@@ -30,7 +30,8 @@ pub enum Error {
     Thread(#[source] io::Error),
     /// Stored data is corrupt or missing.
     #[error(
-        "{what} is damaged: {detail}; this server must not run on it: remove it from the fleet and add it anew, or restore a backup"
+        "{what} is damaged: {detail}; this server must not run on it: remove it from the fleet and add it again, \
+         or restore a backup"
     )]
     Damaged {
         /// The affected record or file.
@@ -39,7 +40,7 @@ pub enum Error {
         detail: String,
     },
     /// The data was written by a later version of Muster, or by another program.
-    #[error("{what} has format {found}, this program knows {known}")]
+    #[error("{what} has format {found}, but this binary supports {known}")]
     Format {
         /// The affected record or file.
         what: String,
@@ -79,7 +80,7 @@ pub enum Error {
         limit: usize,
     },
     /// The caller violated an invariant of the log, for example by leaving a gap.
-    #[error("the log was asked for something it must not do: {0}")]
+    #[error("invalid log operation: {0}")]
     Rule(String),
     /// The storage thread has stopped.
     #[error("storage is closed")]

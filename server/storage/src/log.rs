@@ -102,7 +102,7 @@ impl Log {
     pub(super) fn append(&mut self, batch: &mut Batch, index: u64, payload: &[u8]) -> Result<(), Error> {
         let end = self.range().end;
         if self.first.is_some() && index != end {
-            return Err(Error::Rule(format!("append {index} where the log ends before {end}")));
+            return Err(Error::Rule(format!("cannot append index {index}: the next index is {end}")));
         }
         let (bytes, digest) = record::seal_record(index, &self.last_digest(), payload)?;
         let leaves_hole = is_planted(Bug::AppendLeavesHole) && index.is_multiple_of(8);
@@ -199,7 +199,7 @@ impl Log {
             if self.first.is_none() || opened.index != expected {
                 return Err(Error::damaged(
                     format!("log record {expected}"),
-                    format!("record {} stands in its place", opened.index),
+                    format!("found record {} instead", opened.index),
                 ));
             }
             if opened.previous != self.last_digest() {

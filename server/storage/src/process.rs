@@ -71,7 +71,7 @@ where
 /// Runs disk-bound or CPU-bound work off the async threads. A panic aborts the process.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     let guarded = move || {
-        let _guard = EndOnPanic("work on the disk");
+        let _guard = EndOnPanic("a blocking disk task");
         work()
     };
     if let Some(process) = simulated() {

@@ -86,7 +86,7 @@ pub fn parse_record_key(key: &[u8]) -> Result<u64, Error> {
         Some((&RECORD_KEYS, index)) => index.try_into().ok().map(u64::from_be_bytes),
         _ => None,
     }
-    .ok_or_else(|| Error::damaged("the log", "a key has a form that was never written"))
+    .ok_or_else(|| Error::damaged("the log", "a key is malformed"))
 }
 
 /// Encodes a payload with its kind and a checksum, which [`open_value`] verifies.
@@ -115,7 +115,7 @@ pub fn open_value(kind: Kind, bytes: &[u8]) -> Result<&[u8], Error> {
         {
             Ok(payload)
         }
-        _ => Err(Error::damaged(kind.name(), "its header does not fit it")),
+        _ => Err(Error::damaged(kind.name(), "its header does not match its contents")),
     }
 }
 
@@ -155,7 +155,7 @@ pub struct OpenedRecord<'a> {
 pub fn open_record(index: u64, bytes: &[u8]) -> Result<OpenedRecord<'_>, Error> {
     let what = || format!("log record {index}");
     let (body, digest) = checked(&what(), bytes)?;
-    let unfit = || Error::damaged(what(), "its header does not fit it");
+    let unfit = || Error::damaged(what(), "its header does not match its contents");
     let (head, payload) = body.split_at_checked(RECORD_HEAD_BYTES).ok_or_else(unfit)?;
     let (kind, rest) = (head[1], &head[2..]);
     let (found, rest) = rest.split_first_chunk::<8>().ok_or_else(unfit)?;

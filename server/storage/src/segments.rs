@@ -134,7 +134,7 @@ impl Segments {
         let broken = |detail: &str| Error::damaged(path.display().to_string(), detail);
         let Some(first) = frame::parse_header(&bytes) else {
             if !is_last {
-                return Err(broken("its beginning is not what was written"));
+                return Err(broken("its header is corrupt"));
             }
             // Power failed while the segment was being created. The high-water mark detects any
             // loss of acknowledged data.
@@ -142,7 +142,7 @@ impl Segments {
         };
         // No real log gets this far, and counting further could overflow.
         if first > u64::MAX / 2 {
-            return Err(broken("its first batch has a number that was never given"));
+            return Err(broken("its first sequence number is out of range"));
         }
         if self.segments.is_empty() {
             self.sequence = first;
@@ -162,7 +162,7 @@ impl Segments {
         }
         self.torn = bytes[at..].iter().any(|byte| *byte != 0);
         if self.torn && !is_last {
-            return Err(broken("a batch in it is not what was written"));
+            return Err(broken("it contains a corrupt batch"));
         }
         self.newest().end = at as u64;
         Ok(())
@@ -201,7 +201,7 @@ impl Segments {
         let mut options = OpenOptions::new();
         let made = options.read(true).write(true).create_new(true).mode(0o600).open(&path);
         let file = made.map_err(Error::io("create", &path))?;
-        keep_owner(&file, &self.directory).map_err(Error::io("give away", &path))?;
+        keep_owner(&file, &self.directory).map_err(Error::io("chown", &path))?;
         file.write_all_at(&frame::header(self.sequence), 0).map_err(Error::io("write", &path))?;
         file.sync_all().map_err(Error::io("fsync", &path))?;
         sync_directory(&self.directory)?;
@@ -245,7 +245,7 @@ impl Segments {
     /// removed before writing, or they could later be parsed as a valid frame.
     fn cut_off_rest(&mut self) -> Result<(), Error> {
         let newest = self.newest();
-        newest.file.set_len(newest.end).map_err(Error::io("shorten", &newest.path))?;
+        newest.file.set_len(newest.end).map_err(Error::io("truncate", &newest.path))?;
         newest.file.sync_all().map_err(Error::io("fsync", &newest.path))?;
         newest.room = newest.end;
         (self.torn, self.synchronised) = (false, true);

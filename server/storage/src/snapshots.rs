@@ -113,7 +113,7 @@ impl Snapshots {
             Some(purged) => Err(Error::damaged(
                 self.directory.display().to_string(),
                 format!(
-                    "the log begins after record {purged} and needs a whole snapshot that reaches it, but {reason}"
+                    "the log begins after record {purged} and needs an intact snapshot that covers it, but {reason}"
                 ),
             )),
         }
@@ -200,7 +200,7 @@ fn parse(path: &Path, index: u64, mut bytes: Vec<u8>) -> Result<Snapshot, Error>
     }
     let lengths = head.meta_length.checked_add(head.state_length);
     if head.index != index || lengths != Some(body.len() - HEAD_BYTES) {
-        return Err(Error::damaged(what, "its header does not fit it"));
+        return Err(Error::damaged(what, "its header does not match its contents"));
     }
     bytes.truncate(bytes.len() - DIGEST_BYTES);
     let state = bytes.split_off(HEAD_BYTES + head.meta_length);

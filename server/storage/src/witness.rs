@@ -43,7 +43,7 @@ impl Witness {
             Some(_) => {}
             None => {
                 if path.exists() {
-                    tracing::error!(path = %path.display(), "the witness of the log is damaged and is made anew");
+                    tracing::error!(path = %path.display(), "the log's high-water mark file is damaged; recreating it");
                 }
                 replace_file(&path, &render(number))?;
             }

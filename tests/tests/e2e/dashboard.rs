@@ -58,7 +58,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     let link = said("Watch it: ")?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    sees(&browser, WHILE, &["Fleet", "3 of 3 servers", "on their way"]).await?;
+    sees(&browser, WHILE, &["Fleet", "3 of 3 servers", " joining"]).await?;
     // The simulation kills the leader when half of the machines have joined.
     sees(&browser, 2 * WHILE, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
     check_access(&browser, "fleet").await?;
@@ -75,7 +75,7 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     browser.type_into("input[type=search]", "img src").await?;
     sees(&browser, MOMENT, &["1 of 201 machines"]).await?;
     browser.press("#machines tbody a").await?;
-    sees(&browser, MOMENT, &["Let it in", HOST_NAME, &machine.fingerprint()?]).await?;
+    sees(&browser, MOMENT, &["Approve machine", HOST_NAME, &machine.fingerprint()?]).await?;
     check_access(&browser, "machine").await?;
     let may_send = "arguments[0](document.querySelector('form[action=\"/approve\"]').checkValidity())";
     ensure!(browser.run(may_send).await? == false, "nobody has chosen a pool yet");
@@ -83,10 +83,10 @@ async fn dashboard_survives_leader_failover_and_approves_machine() -> Result<()>
     ensure!(browser.run(may_send).await? == false, "nobody has compared its key yet");
     browser.type_into("label.tick input", " ").await?;
     browser.press("button.main").await?;
-    sees(&browser, MOMENT, &["One machine was let in."]).await?;
+    sees(&browser, MOMENT, &["One machine was approved."]).await?;
 
     let place = link.split_once("/sign-in").context("a link to sign in")?.0;
-    for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "Let machines in")] {
+    for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "Approve machines")] {
         browser.open(&format!("{place}{page}")).await?;
         sees(&browser, MOMENT, &[shows]).await?;
         check_access(&browser, page).await?;
@@ -154,7 +154,7 @@ async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
     }
     let waiting = || anyhow::Ok(server.nodes()?.iter().filter(|node| node["phase"] == "PendingApproval").count());
     let dashboard = open_dashboard(&server, &browser).await?;
-    sees(&browser, WHILE, &["the 40 machines that wait"]).await?;
+    sees(&browser, WHILE, &["the 40 pending machines"]).await?;
     browser.press(".tiles a").await?;
     confirms(&browser, "#do-deny", "host-1 was denied.").await?;
     browser.reload().await?;
@@ -169,10 +169,10 @@ async fn bulk_approval_denial_and_lock_can_be_undone() -> Result<()> {
         browser.type_into(&format!(".strangers .card:nth-child({card}) [type=checkbox]"), " ").await?;
     }
     browser.press("button.main").await?;
-    sees(&browser, WHILE, &["2 machines were let in."]).await?;
+    sees(&browser, WHILE, &["2 machines were approved."]).await?;
     ensure!(waiting()? == 37, "only those that were ticked");
     confirms(&browser, "#notice", "2 machines were removed.").await?;
-    confirms(&browser, "#strangers", "37 machines were let in.").await?;
+    confirms(&browser, "#strangers", "37 machines were approved.").await?;
     ensure!(waiting()? == 0 && server.nodes()?.len() == 37);
 
     browser.press("nav a").await?;

@@ -31,7 +31,7 @@ async fn isolated_server_acknowledges_nothing_while_quorum_keeps_serving() -> Re
     ground.go_on_at(&others(leader)).await?;
     // An isolated leader appends the command to its log, and the caller times out.
     let (late, status) = ground.operators.be_refused(&ground.fleet.servers[leader]).await?;
-    ensure!(status.message().starts_with("no server leads"), "{status:?}");
+    ensure!(status.message().starts_with("no Raft leader"), "{status:?}");
     network.heal()?;
     ground.end().await?;
     for server in &ground.fleet.servers {

@@ -240,8 +240,7 @@ async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Resu
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
-async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<()>
-{
+async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<()> {
     let (server, _) = founded()?;
     let hostile = |from| Strangers::begin(from, &server, Listener::Operators, Until::Connected, CONNECTIONS);
     let both = [hostile(Ipv4Addr::UNSPECIFIED)?, hostile(Ipv4Addr::new(127, 66, 1, 1))?];

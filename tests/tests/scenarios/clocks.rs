@@ -104,7 +104,7 @@ fn server_with_clock_one_hour_ahead_follows_and_is_flagged() -> Result<()> {
     clock.set(3600)?;
     fleet.servers[third].start()?;
     let id = fleet.id(third).to_string();
-    let is_named = |message: &str| message.contains("its clock is") && message.contains("set it");
+    let is_named = |message: &str| message.contains("its clock is") && message.contains("correct it");
     let follows = |server: &Value| {
         server["id"] == id.as_str() && server["state"] == "Follower" && server["message"].as_str().is_some_and(is_named)
     };

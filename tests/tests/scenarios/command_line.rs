@@ -79,7 +79,7 @@ fn server_startup_failure_prints_cause_and_fix() -> Result<()> {
         format!("[server]\nlisten = \"127.0.0.1\"\ndata_dir = \"/sys/muster\"\n[server.ports]\n{ports}\n"),
     )?;
     let ended = host.muster(&["serve", "--config", &settings.to_string_lossy()])?;
-    ensure!(ended.code == 1 && ended.stderr.contains("/sys/muster-seal can't be made"), "{ended:?}");
+    ensure!(ended.code == 1 && ended.stderr.contains("cannot create /sys/muster-seal"), "{ended:?}");
     ensure!(ended.stderr.contains("Next: run it as root"), "{ended:?}");
     for command in [&["serve"][..], &["storage", "lead-alone"], &["status"]] {
         let ended = host.muster(&[command, &["--config", "/no/such.toml"]].concat())?;
@@ -114,7 +114,7 @@ fn timeout_flag_limits_total_command_duration() -> Result<()> {
     fleet.servers[1].pause()?;
     fleet.servers[2].pause()?;
     let ended = ends(&fleet, "status", 4)?;
-    ensure!(ended.code == 5 && ended.stderr.contains("no server can be used"), "{ended:?}");
+    ensure!(ended.code == 5 && ended.stderr.contains("no server is available"), "{ended:?}");
     let ended = ends(&fleet, "doctor", 4)?;
     ensure!(ended.code == 3 && ended.stdout.contains("PROBLEM"), "there is time left for a diagnosis: {ended:?}");
     Ok(())

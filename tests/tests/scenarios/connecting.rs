@@ -13,8 +13,7 @@ mod field {
 
     #[tokio::test]
     #[ignore = "e2e: needs user namespaces"]
-    async fn clients_fall_back_from_unreachable_address_and_log_it()
-    -> Result<()> {
+    async fn clients_fall_back_from_unreachable_address_and_log_it() -> Result<()> {
         let server = Server::founded()?;
         // The resolver prefers the address that is closer to 127.0.0.1.
         let [.., third, fourth] = server.address().octets();
@@ -36,7 +35,7 @@ mod field {
         machine.install(&agent);
         machine.run(&by_name, None, &[])?;
         machine.wait_log(SOON, &["waiting for approval"])?;
-        machine.wait_log(SOON, &[&format!("address={dead}:9443"), "nobody answers"])?;
+        machine.wait_log(SOON, &[&format!("address={dead}:9443"), "connection timed out"])?;
         ensure!(!machine.log().contains("interrupted"), "{}", machine.log());
 
         let mut operator = Command::new(muster);
@@ -70,8 +69,7 @@ mod field {
 
     #[test]
     #[ignore = "e2e: needs user namespaces"]
-    fn fleet_works_on_ipv6_only_network() -> Result<()>
-    {
+    fn fleet_works_on_ipv6_only_network() -> Result<()> {
         let (home, programs) = (tempfile::tempdir()?, binaries()?);
         let boot = home.path().join("boot");
         fs::create_dir(&boot)?;

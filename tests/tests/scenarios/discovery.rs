@@ -62,14 +62,14 @@ fn configured_web_certificate_is_required_at_start_and_served() -> Result<()> {
     server.start()?;
     assert_ne!(server.wait_end(SOON)?, 0);
     server.forget_process();
-    assert!(server.log().contains("web.crt can't be read"), "{}", server.log());
+    assert!(server.log().contains("web.crt: failed to read"), "{}", server.log());
 
     let authority = WebAuthority::new()?;
     authority.certify(WEB_NAME, &certificate, &key)?;
     server.start()?;
     server.wait_ready()?;
     let (code, body) = fetch(&server, &authority.pem()?, WEB_NAME)?;
-    assert!(code == 404 && body.contains("no such cluster"), "{code} {body}");
+    assert!(code == 404 && body.contains("unknown cluster"), "{code} {body}");
     let (_, figures) = server.http("/metrics")?;
     assert!(figures.contains("muster_certificate_expiry_timestamp_seconds{name=\"discovery\"} "), "{figures}");
     let root = server.done(&["server", "ca"])?;

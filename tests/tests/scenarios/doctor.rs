@@ -34,7 +34,7 @@ fn doctor_reports_used_port_and_bad_setting_before_first_start() -> Result<()> {
     let ran = server.muster(&doctor)?;
     let found = findings(&ran, "ports")?;
     assert_eq!((ran.code, found.len()), (3, 1), "{ran:?}");
-    assert_eq!(found[0]["what"], "in use by another program: port 9444 (nodes)");
+    assert_eq!(found[0]["what"], "in use by another process: port 9444 (nodes)");
 
     let contexts = server.home().join("contexts.toml");
     fs::write(&contexts, "current_context = prod")?;
@@ -92,7 +92,7 @@ fn the_stopped_server_is_named(fleet: &Fleet) -> Result<()> {
     })?;
     let text = |key: &str| found[key].as_str().unwrap_or_default().to_owned();
     let name = format!("server {} ({}:9446) does not answer", fleet.id(1), fleet.servers[1].address());
-    assert!(text("what").starts_with(&name) && text("why").contains("nothing listens there"), "{found}");
+    assert!(text("what").starts_with(&name) && text("why").contains("nothing listens on the port"), "{found}");
     assert!(text("fix").contains("systemctl start muster"), "{found}");
     Ok(())
 }
@@ -114,7 +114,7 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     let inside = folder.join("muster-support");
     let contents = fs::read_to_string(inside.join("CONTENTS.txt"))?;
     assert!(printed.contains(&contents), "the screen says something else: {printed}\n{contents}");
-    assert!(contents.contains("nothing listens there"), "a server that does not answer is a line: {contents}");
+    assert!(contents.contains("nothing listens on the port"), "a server that does not answer is a line: {contents}");
     for file in ["doctor.txt", "host/server.toml", "host/server.log", "host/metrics.txt", "fleet/events.json"] {
         assert!(fs::metadata(inside.join(file))?.len() > 100, "{file}");
     }

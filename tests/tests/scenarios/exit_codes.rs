@@ -44,7 +44,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
     ends(&server, 3, &["cluster", "create", "prod", "--endpoint", "nowhere", "--kubernetes", "v1.36.2"], "endpoint")?;
     ends(&server, 4, &["describe", "node", "nobody"], "no node")?;
     ends(&server, 7, &["wait", "node/n1", "--for", "phase=Ready", "--timeout", "1s"], "timed out")?;
-    ends(&server, 8, &["status", "--config", &stranger], "the operator certificate is of fleet")?;
+    ends(&server, 8, &["status", "--config", &stranger], "the client certificate is for fleet")?;
 
     let mut machine = other.machine("new")?;
     machine.run(&other.endpoint()?, None, &[])?;
@@ -64,7 +64,7 @@ fn every_documented_exit_code_occurs_as_described() -> Result<()> {
         other => Err(format!("{other:?}")),
     })?;
     ends(&server, 6, &["status"], &format!("the server is sealed: {}", key.display()))?;
-    ends(&server, 6, &["get", "nodes"], "Next: give the server its seal key back")?;
+    ends(&server, 6, &["get", "nodes"], "Next: restore the server's seal key")?;
     assert!(left.is_empty(), "documented and not seen: {left:?}");
 
     fs::rename(&away, &key)?;

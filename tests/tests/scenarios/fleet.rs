@@ -120,7 +120,7 @@ fn cluster_forms_without_repeating_steps_despite_crashes() -> Result<()> {
         assert_eq!(once.len(), rehearsed.len(), "{} did something twice: {rehearsed:?}", machine.name());
         assert!(!rehearsed.is_empty(), "{} did nothing", machine.name());
     }
-    let interrupted: usize = machines.iter().map(|(machine, _)| machine.log().matches("was interrupted").count()).sum();
+    let interrupted: usize = machines.iter().map(|(machine, _)| machine.log().matches("interrupted job").count()).sum();
     println!("{kills} agents killed, {interrupted} times in the middle of a step; the server twice");
     assert!(kills >= ROUNDS / 2 && interrupted > 0, "{kills} kills, {interrupted} in a step: nothing was tried");
     Ok(())

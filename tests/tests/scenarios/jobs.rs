@@ -66,7 +66,7 @@ fn reconnected_worker_runs_queued_jobs_and_skips_cancelled() -> Result<()> {
 
     for (taints, why) in [
         (r#"["a:NoExecute"]"#, "evicts Pods from w1"),
-        (r#"["a=1:NoSchedule", "a=2:NoSchedule"]"#, "the key and the effect of an earlier taint"),
+        (r#"["a=1:NoSchedule", "a=2:NoSchedule"]"#, "the same key and effect as an earlier taint"),
     ] {
         let tainted = labelled.replace("role: worker", &format!("role: worker\n      taints: {taints}"));
         let refused = server.muster_with(&["cluster", "apply", "-f", "-"], &tainted)?;
@@ -87,7 +87,7 @@ async fn only_administrator_can_free_permit_of_lost_machine() -> Result<()> {
     let mut second = server.machine("cp2")?;
     second.paste(&lines[1].line, "")?;
     let refused = server.muster(&["permit", "free", "init", "--yes"])?;
-    ensure!(refused.code != 0 && refused.stderr.contains("cp1 is attached"), "{refused:?}");
+    ensure!(refused.code != 0 && refused.stderr.contains("cp1 is connected"), "{refused:?}");
     drop(stream);
     let refused =
         server.muster(&["permit", "free", "init", "--yes", "--config", &settings_of(&server, "ann", "approve")?])?;

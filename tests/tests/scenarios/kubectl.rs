@@ -128,7 +128,7 @@ fn kubectl_certificate_follows_role_is_cached_and_ends_on_revocation() -> Result
     let written = server.muster(&["kubeconfig", "--restore-bindings"])?;
     ensure!(written.stdout.contains("(cluster-admin)") && written.stderr.contains("--address"), "{written:?}");
     ensure!(!fs::read_to_string(server.home().join(".kube/config"))?.contains("PRIVATE"));
-    let unbound = "could not give its operators rights";
+    let unbound = "could not grant its users permissions";
     ensure!(!written.stderr.contains(unbound), "{written:?}");
     plane.report_fault(&server, "ApiServerDown")?;
     let warned = server.muster(&["kubeconfig", "--restore-bindings"])?;

@@ -46,7 +46,7 @@ fn survivor_of_quorum_loss_backs_up_and_continues_alone() -> Result<()> {
     let saved = storage(&fleet.servers[0], &["backup", &file, "--key-file", &key])?;
     assert_eq!(saved.code, 0, "{saved:?}");
     let verified = fleet.done(&["backup", "verify", &file, "--key-file", &key])?;
-    assert!(verified.contains("it opens: 1 clusters, 1 nodes"), "{verified}");
+    assert!(verified.contains("and decrypted: 1 clusters, 1 nodes"), "{verified}");
 
     let told = storage(&fleet.servers[0], &["lead-alone"])?;
     assert_eq!(told.code, 2, "{told:?}");

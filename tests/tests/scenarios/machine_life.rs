@@ -131,7 +131,7 @@ fn locked_machine_waits_after_reboot_and_resumes_on_unlock() -> Result<()> {
     let mut second = server.machine("cp-1")?;
     second.run(&server.endpoint()?, None, &[])?;
     assert_eq!(second.wait_end(SOON)?, 1);
-    second.wait_log(SOON, &["has its agent already", "systemctl stop muster-agent"])?;
+    second.wait_log(SOON, &["another agent is already running", "systemctl stop muster-agent"])?;
 
     server.done(&["node", "unlock", "cp-1"])?;
     wait_node(&server, &machine, "Ready")?;

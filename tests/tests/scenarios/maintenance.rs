@@ -46,7 +46,7 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
     machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=upgrade-control-plane")?;
     let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--yes"])?;
-    let said = ["etcd goes to 3.5.26 on cp1, cp2", "simulated/db", "the API is away 6 times"];
+    let said = ["upgrade etcd to 3.5.26 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
     ensure!(begun.code == 0 && said.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
 
     let stopped = fleet.muster(&WAIT)?;
@@ -58,7 +58,7 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
     machines[1].kill()?;
     machines[1].set_fault("Blocks=w1")?;
     fleet.done(&["node", "retry", "cp2"])?;
-    shows(&fleet, &["cluster", "describe", "prod"], &["cp2 is waited for: its agent is not connected"])?;
+    shows(&fleet, &["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
     machines[1].run_as_told_before()?;
 
     shows(&fleet, &["get", "nodes"], &["db-0 may not be evicted now", "budget simulated/db allows no eviction"])?;
@@ -88,18 +88,17 @@ fn upgrade_survives_failures_and_includes_late_machine() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()>
-{
+fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let (machines, _) = form(&fleet, &["cp1"], &["w1", "w2"], 0)?;
     machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;
     let refused = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.38.0", "--yes"])?;
-    let reasons = ["--via v1.37.PATCH", "member cp1 of etcd runs 3.4.16", "not Ready: cp1"];
+    let reasons = ["--via v1.37.PATCH", "etcd member cp1 runs 3.4.16", "not Ready: cp1"];
     ensure!(refused.code == 3 && reasons.iter().all(|text| refused.stderr.contains(text)), "{refused:?}");
     machines[0].report_fault(&fleet.servers[0], "")?;
-    ensure!(fleet.muster(&["cluster", "upgrade", "--to", "v1.35.0", "--yes"])?.stderr.contains("not downgraded"));
+    ensure!(fleet.muster(&["cluster", "upgrade", "--to", "v1.35.0", "--yes"])?.stderr.contains("cannot be downgraded"));
     let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--dry-run"])?;
-    ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is away 2 times"), "{plan}");
+    ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is unavailable 2 times"), "{plan}");
     ensure!(items(&fleet, &["get", "clusters"])?[0]["maintenance"].is_null(), "nothing has begun");
 
     ensure!(fleet.done(&["node", "drain", "w1"])?.contains("w1 drained"));
@@ -114,7 +113,7 @@ fn upgrade_plan_lists_all_blockers_and_reboots_respect_budget() -> Result<()>
     let asked = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
     ensure!(asked.code == 2 && asked.stderr.contains("Reboot cp1? With fewer than three"), "{asked:?}");
     ensure!(fleet.done(&["node", "reboot", "--pool", "cp", "--yes"])?.contains("cp1 rebooted"));
-    shows(&fleet, &["audit", "list"], &["MaintainNodes", "drain w1", "pause of the maintenance"])
+    shows(&fleet, &["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"])
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn followers_forward_to_leader_and_removal_cannot_break_quorum() -> Result<()> {
     assert_eq!(states(&shown), [("1", "Unreachable"), ("2", "Follower"), ("3", "Leader")]);
     let refused = fleet.muster(&["server", "remove", "2", "--yes", "--server", &follower])?;
     assert_eq!(refused.code, 4, "{refused:?}");
-    assert!(refused.stderr.contains("only 1 of 2 voters would answer, and 2 are needed"), "{refused:?}");
+    assert!(refused.stderr.contains("only 1 of 2 voters would be reachable, and quorum needs 2"), "{refused:?}");
     fleet.done(&["server", "remove", "1", "--yes"])?;
     eventually("server 1 has left", SOON, || match fleet.list() {
         Ok(servers) if states(&servers).iter().all(|(id, _)| *id != "1") => Ok(()),
@@ -110,14 +110,14 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     assert!(listed.stderr.contains("muster server list --stale"), "{listed:?}");
     let stale = fleet.muster(&["server", "list", "--stale"])?;
     assert_eq!(stale.code, 0, "{stale:?}");
-    assert!(stale.stderr.contains("stale: what server 1 has"), "{stale:?}");
+    assert!(stale.stderr.contains("stale: local state of server 1"), "{stale:?}");
     assert_eq!(stale.stdout.lines().count(), 4, "{stale:?}");
 
     // Every command reports the quorum loss. A load balancer can exclude the quorum check and keep
     // forwarding to this server.
     let status = fleet.muster(&["status"])?;
     assert_eq!(status.code, 5, "{status:?}");
-    assert!(status.stdout.contains("none that a majority of the servers answers"), "{status:?}");
+    assert!(status.stdout.contains("none with quorum"), "{status:?}");
     eventually("readiness without a majority", SOON, || match fleet.servers[0].http("/readyz") {
         Ok((503, body)) if body.contains("[-]majority failed: no majority") => Ok(()),
         other => Err(format!("{other:?}")),
@@ -125,7 +125,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     assert_eq!(fleet.servers[0].http("/readyz?exclude=majority")?.0, 200);
     let nodes = fleet.muster(&["get", "nodes"])?;
     assert_eq!(nodes.code, 0, "{nodes:?}");
-    assert!(nodes.stderr.contains("as of") && nodes.stderr.contains("no majority"), "{nodes:?}");
+    assert!(nodes.stderr.contains("as of") && nodes.stderr.contains("no quorum"), "{nodes:?}");
 
     // A server that restarts without quorum reports the same state.
     fleet.servers[0].kill()?;
@@ -136,7 +136,7 @@ fn reads_without_quorum_are_marked_stale() -> Result<()> {
     })?;
     let refused = fleet.muster(&["status"])?;
     assert_eq!(refused.code, 5, "{refused:?}");
-    assert!(refused.stderr.contains("hears no leader yet"), "{refused:?}");
+    assert!(refused.stderr.contains("has no Raft leader yet"), "{refused:?}");
     for number in [1, 2] {
         fleet.servers[number].start()?;
     }
@@ -151,6 +151,6 @@ fn leader_transfers_leadership_on_graceful_shutdown() -> Result<()> {
     let leader = fleet.leader()?;
     fleet.servers[leader].stop()?;
     let log = fleet.servers[leader].log();
-    assert!(!log.contains("could not be handed over"), "{log}");
+    assert!(!log.contains("leadership transfer failed"), "{log}");
     Ok(())
 }

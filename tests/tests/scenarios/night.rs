@@ -132,9 +132,9 @@ impl Night {
         let killed = Instant::now();
         self.machine("killed")?.kill()?;
         self.machine("stopped")?.stop()?;
-        self.notices("killed is away", killed, CLOSED)?;
-        self.reads(["killed is away", "it was killed, or crashed", "systemctl restart muster-agent"], 9)?;
-        self.reads(["stopped is away", "stopped on purpose", "systemctl start muster-agent"], 9)?;
+        self.notices("killed is disconnected", killed, CLOSED)?;
+        self.reads(["killed is disconnected", "it was killed, or crashed", "systemctl restart muster-agent"], 9)?;
+        self.reads(["stopped is disconnected", "stopped on purpose", "systemctl start muster-agent"], 9)?;
 
         self.machine("bare")?.set_fault("KubeadmMissing")?;
         self.switch_on("bare")?;
@@ -143,19 +143,19 @@ impl Night {
         self.reads(["locked is locked", "a new disk comes", "muster node unlock locked"], 9)?;
 
         self.notices("kubelet has no running kubelet", vanished, VANISHED)?;
-        self.reads(["kubelet has no running", "its kubelet does not answer", "systemctl restart kubelet"], 9)?;
+        self.reads(["kubelet has no running", "its kubelet does not respond", "systemctl restart kubelet"], 9)?;
         self.machine("cp")?.kill()?;
-        self.reads(["cp is away", "it was killed, or crashed", "it is the only control plane"], 9)?;
+        self.reads(["cp is disconnected", "it was killed, or crashed", "it is the only control plane"], 9)?;
         // A join needs the API server, not the control plane's agent.
         self.switch_on("late")?;
         self.fleet.done(&["wait", "node/late", "--for", "phase=Ready", "--timeout", "2m"])?;
 
         for name in ["power", "cut"] {
-            self.notices(&format!("{name} is away"), vanished, VANISHED)?;
+            self.notices(&format!("{name} is disconnected"), vanished, VANISHED)?;
         }
         for name in ["power", "cut"] {
-            let (what, fix) = (format!("{name} is away"), format!("muster node remove {name}"));
-            self.reads([&what, "its power is off, its network is cut", &fix], 9)?;
+            let (what, fix) = (format!("{name} is disconnected"), format!("muster node remove {name}"));
+            self.reads([&what, "its power is off, its network is down", &fix], 9)?;
             ensure!(self.node(name)?["away"]["how"] == "Silent");
         }
         Ok(())
@@ -163,7 +163,10 @@ impl Night {
 
     /// Checks that lists, counts and `wait` do not treat failed machines as Ready.
     fn only_the_living_are_ready(&mut self) -> Result<()> {
-        has_all(&self.fleet.done(&["get", "nodes"])?, &["MESSAGE", "power worker Away (was Ready)", "fell silent"])?;
+        has_all(
+            &self.fleet.done(&["get", "nodes"])?,
+            &["MESSAGE", "power worker Away (was Ready)", "stopped responding"],
+        )?;
         has_all(&self.fleet.done(&["get", "clusters"])?, &["0/1 (1 away)", "2/9 (4 away)"])?;
         for (subject, condition) in [("node/power", "phase=Ready"), ("cluster/prod", "workers=3")] {
             let waited = self.fleet.muster(&["wait", subject, "--for", condition, "--timeout", "500ms"])?;
@@ -183,15 +186,15 @@ impl Night {
         self.fleet.servers[leader].kill()?;
         self.notices(&format!("First: server {id} "), killed, CLOSED)?;
         let fix = format!("muster server remove {id}");
-        let sentence = self.reads(["does not answer", "the fleet stops when no majority", &fix], 9)?;
+        let sentence = self.reads(["does not answer", "the fleet stops if its voters lose quorum", &fix], 9)?;
         // 8 machines plus the server. The healthy machines have moved to another server.
         ensure!(sentence.starts_with("9 things need you"), "{sentence}");
         ensure!(self.node("power")?["away"] == away, "another leader tells another time than {away}");
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 1) % 3].kill()?;
-        self.notices("no majority: changes are refused", killed, CLOSED)?;
-        self.reads(["no majority of the servers answers", "nothing can be changed", "muster storage lead-alone"], 5)?;
+        self.notices("no quorum: changes are refused", killed, CLOSED)?;
+        self.reads(["the servers have no quorum", "nothing can be changed", "muster storage lead-alone"], 5)?;
 
         let killed = Instant::now();
         self.fleet.servers[(leader + 2) % 3].kill()?;

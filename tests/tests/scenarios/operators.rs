@@ -26,7 +26,7 @@ fn user_role_is_enforced_and_revocation_ends_open_streams() -> Result<()> {
     let status = server.muster(&["status", "--config", &ann])?;
     ensure!(status.code == 0, "{status:?}");
     let refused = server.muster(&["token", "create", "--pool", "worker", "--config", &ann])?;
-    ensure!(refused.code != 0 && refused.stderr.contains("operator ann may not do this"), "{refused:?}");
+    ensure!(refused.code != 0 && refused.stderr.contains("user ann may not do this"), "{refused:?}");
     let (watched, after) = thread::scope(|scope| -> Result<_> {
         let watching = scope.spawn(|| server.muster(&["get", "nodes", "-w", "--config", &ann]));
         eventually("an open stream", MOMENT, || {
@@ -83,7 +83,7 @@ fn tampered_audit_export_is_detected_offline() -> Result<()> {
     fs::write(&edited, text.replace("operator ann", "operator bob"))?;
     server.stop()?;
     let whole = server.done(&["audit", "verify", &export.display().to_string()])?;
-    ensure!(whole.contains("whole") && whole.contains("signed by server 1"), "{whole}");
+    ensure!(whole.contains("intact") && whole.contains("signed by server 1"), "{whole}");
     let refused = server.muster(&["audit", "verify", &edited.display().to_string()])?;
     ensure!(refused.code != 0 && refused.stderr.contains("does not follow from the one before it"), "{refused:?}");
     Ok(())
@@ -130,7 +130,7 @@ fn revoking_own_access_requires_force() -> Result<()> {
     let bob = add(&fleet.servers[0], "bob", "administer")?;
     for command in [["server", "remove", "1", "--yes"], ["operator", "revoke", "server-1", "--yes"]] {
         let refused = fleet.muster(&command)?;
-        let words = ["you are operator server-1", "muster operator add", "--force"];
+        let words = ["your own access as user server-1", "muster operator add", "--force"];
         ensure!(refused.code == 4 && words.iter().all(|word| refused.stderr.contains(word)), "{refused:?}");
     }
     fleet.done(&["operator", "revoke", "server-1", "--yes", "--force"])?;

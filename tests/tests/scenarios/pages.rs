@@ -61,9 +61,9 @@ fn web_session_acts_as_its_user_until_revoked() -> Result<()> {
     ensure!(page.contains(&machine.fingerprint()?) && page.contains("ann ") && !page.contains("Remove"), "{page}");
     let form = [("machine", &*field(&page, "machine")?), ("place", "prod/worker"), ("name", "w-17")];
     let done = telephone.submit("/approve", &form)?;
-    ensure!(done.body.contains("One machine was let in."), "{done:?}");
+    ensure!(done.body.contains("One machine was approved."), "{done:?}");
     let refused = telephone.submit("/token", &[("pool", "prod/worker"), ("uses", "1")])?;
-    ensure!(refused.body.contains("operator ann may not do this"), "{refused:?}");
+    ensure!(refused.body.contains("user ann may not do this"), "{refused:?}");
     let audit = server.done(&["audit", "export"])?;
     ensure!(audit.lines().any(|line| line.contains("ApproveNode") && line.contains("/operator/ann")), "{audit}");
 
@@ -91,7 +91,11 @@ fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
     server.start()?;
     server.wait_ready()?;
     let refused = server.muster(&["dashboard", "--link"])?;
-    ensure!(refused.code == 4 && refused.stderr.contains("server 1 serves no pages: [dashboard]"), "{refused:?}");
+    ensure!(
+        refused.code == 4
+            && refused.stderr.contains("server 1 does not serve the web dashboard: enable it with [dashboard]"),
+        "{refused:?}"
+    );
     server.stop()?;
     let [_, key] = server.serve_pages(&authority)?;
     fs::remove_file(key)?;
@@ -99,7 +103,7 @@ fn disabled_dashboard_and_missing_tls_key_are_reported() -> Result<()> {
     ensure!(server.wait_end(SOON)? != 0, "a file is missing");
     server.forget_process();
     ensure!(
-        server.log().contains("[dashboard]: ") && server.log().contains("web.key can't be read"),
+        server.log().contains("[dashboard]: ") && server.log().contains("web.key: failed to read"),
         "{}",
         server.log()
     );

@@ -140,7 +140,7 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
     let (server, clock) = server_with(&hours(7, 10))?;
     let machines = join(&server, &["cp1", "w1"])?;
     machines[1].set_fault("RebootRequired")?;
-    shows(&server, &["cluster", "describe", "prod"], &["waits for the maintenance hours"])?;
+    shows(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
 
     // A short jump does not move the replicated state's time, so this pause ends automatically.
     clock.set(-HOUR / 4)?;
@@ -155,11 +155,11 @@ fn maintenance_window_follows_true_time_across_clock_jump() -> Result<()> {
         let is_ahead = events.is_ok_and(|events| events.iter().any(|event| seconds_ahead(&event["at"]) > 7 * HOUR));
         if is_ahead { Ok(()) } else { Err("not yet".into()) }
     })?;
-    shows(&server, &["cluster", "describe", "prod"], &["it is paused: the clocks"])?;
+    shows(&server, &["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
     clock.set(0)?;
     shows(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
     server.done(&["cluster", "resume"])?;
-    shows(&server, &["cluster", "describe", "prod"], &["waits for the maintenance hours"])?;
+    shows(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
     let nodes = server.nodes()?;
     ensure!(nodes.iter().all(|node| node["maintenance"]["began"].is_null()), "a drain has begun: {nodes:?}");
     ensure!(count_jobs(&server, "reboot")? == 0);
@@ -200,7 +200,7 @@ fn rolled_back_sole_voter_does_not_repeat_reboots() -> Result<()> {
     }
     machines.iter_mut().try_for_each(Machine::run_as_told_before)?;
     wait_nodes(&server, 3, |node| node["connected"] == true)?;
-    shows(&server, &["status"], &["Muster has paused prod (RolledBack)", "gone back in time"])?;
+    shows(&server, &["status"], &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"])?;
 
     let resumed = server.json(&["cluster", "resume"])?;
     ensure!(resumed["maintenance"]["waits"].is_null() && resumed["maintenance"]["safetyPauses"].is_null(), "{resumed}");

@@ -48,7 +48,7 @@ fn deleted_cluster_can_be_recreated_with_same_name_and_machines() -> Result<()> 
     ensure!(server.nodes()?.len() == 2, "the old record stayed: {:?}", server.nodes()?);
 
     let refused = server.muster(&["cluster", "delete", "lab", "--yes"])?;
-    ensure!(refused.code == 4 && refused.stderr.contains("is at work"), "{refused:?}");
+    ensure!(refused.code == 4 && refused.stderr.contains("is in use"), "{refused:?}");
     control_plane.report_fault(&server, "ApiServerDown")?;
     control_plane.lose_state()?;
     worker.lose_state()?;
@@ -59,7 +59,7 @@ fn deleted_cluster_can_be_recreated_with_same_name_and_machines() -> Result<()> 
             Ok(deleted) if deleted.code == 1 && deleted.stdout.contains("deleted") => Ok(deleted),
             other => Err(format!("{other:?}")),
         })?;
-    ensure!(deleted.stderr.contains("only a backup of the fleet"), "{deleted:?}");
+    ensure!(deleted.stderr.contains("Only a fleet backup"), "{deleted:?}");
 
     build(&server, &mut control_plane, &mut worker)?;
     ensure!(server.json(&["get", "clusters"])?["items"].as_array().map(Vec::len) == Some(1), "the old one is listed");

@@ -86,7 +86,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     let mut first = server.machine("first")?;
     first.run(&endpoint, Some(&spent), &[])?;
     wait_phase(&server, &first.fingerprint_soon()?, "WaitingForInit")?;
-    let words = [id_of(&spent), "has been used already", "muster token create"];
+    let words = [id_of(&spent), "has already been used", "muster token create"];
     refused(&mut server.machine("second")?, &endpoint, &spent, &[], &words)?;
 
     let expired = prod(&["--pool", "worker", "--ttl", "1s"])?;
@@ -119,10 +119,10 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     refused(&mut server.machine("guess")?, &endpoint, &unknown, &[], &["is not known", "muster token create"])?;
 
     let elsewhere = token(&server, &["--cluster", "other", "--node", "worker-9"])?;
-    let words = ["is bound to node worker-9", "asks for \"worker-1\""];
+    let words = ["is bound to node worker-9", "requests \"worker-1\""];
     refused(&mut server.machine("lost")?, &endpoint, &elsewhere, &["--node", "worker-1"], &words)?;
     let worker = prod(&["--pool", "worker"])?;
-    let words = ["it is for a worker", "asks for control-plane"];
+    let words = ["it is for a worker", "requests control-plane"];
     refused(&mut server.machine("climber")?, &endpoint, &worker, &["--role", "control-plane"], &words)?;
 
     // The rejections created no nodes and did not consume the mismatched tokens.
@@ -222,10 +222,10 @@ fn denied_machine_and_wrong_fingerprint_are_rejected() -> Result<()> {
     server.done(&["node", "deny", &id, "--reason", "not one of ours", "--yes"])?;
     assert_eq!(denied.wait_end(SOON)?, REFUSED, "{}", denied.log());
     let last = denied.log().lines().last().unwrap_or_default().to_owned();
-    assert!(last.contains("an operator denied this machine: not one of ours"), "{last}");
+    assert!(last.contains("a user denied this machine: not one of ours"), "{last}");
     // The denial persists, even with a valid token.
     let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
-    refused(&mut denied, &endpoint, &token, &[], &["an operator denied this machine"])?;
+    refused(&mut denied, &endpoint, &token, &[], &["a user denied this machine"])?;
     assert!(!denied.state_dir().join("identity.json").exists());
 
     // Approval fails if the given fingerprint differs from the machine's.

@@ -21,7 +21,7 @@ fn default_demo_survives_leader_kill_and_exits() -> Result<()> {
     assert!(output.stderr.contains("kubeadm is simulated; everything else is real"), "{output:?}");
     assert!(output.stderr.contains("Killed server "), "{output:?}");
     assert!(output.stdout.contains("Nothing was lost"), "{output:?}");
-    assert!(output.stdout.contains("processor time of the servers for each machine"), "{output:?}");
+    assert!(output.stdout.contains("server CPU time per machine"), "{output:?}");
     Ok(())
 }
 
@@ -39,7 +39,7 @@ fn demo_upgrade_survives_failed_job_blocked_eviction_and_restarts() -> Result<()
     let small = ["--servers", "1", "--control-planes", "1", "--nodes", "3"];
     let output = rehearse(&[&small[..], &["--upgrade", "--fault", "machines-restart"]].concat())?;
     assert!(output.code == 0 && output.stdout.contains("3 of 3 run v1.37.0"), "{output:?}");
-    let faults = ["allows no eviction", "It has stopped, on purpose", "All machines restart."];
+    let faults = ["allows no eviction", "The upgrade stopped on an injected fault", "All machines restart."];
     assert!(faults.iter().all(|text| output.stderr.contains(text)), "{output:?}");
     Ok(())
 }

@@ -71,7 +71,7 @@ async fn two_renewals_with_different_keys_lock_node() -> Result<()> {
     assert_eq!(refused.code(), Code::PermissionDenied, "{refused:?}");
     let locked = node(&server, &old.node_id)?;
     assert_eq!(locked["phase"], "Locked", "{locked}");
-    assert!(locked["message"].as_str().is_some_and(|text| text.contains("two different keys")), "{locked}");
+    assert!(locked["message"].as_str().is_some_and(|text| text.contains("different new keys")), "{locked}");
     // Both the first renewed certificate and the old one are now denied.
     for identity in [old.renewed(&one.key, &answer), old] {
         let status = Attached::open(&server, &identity, &machine).await.err().context("it was let in")?;

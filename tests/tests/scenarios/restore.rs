@@ -101,10 +101,10 @@ fn what_is_no_good_is_refused(fleet: &Fleet) -> Result<()> {
     let mut damaged = whole.clone();
     damaged[whole.len() / 2] ^= 1;
     for (what, bytes, key, says) in [
-        ("another key", &whole[..], &other_key, "made with another key file or passphrase"),
+        ("another key", &whole[..], &other_key, "created with another key file or passphrase"),
         ("a damaged file", &damaged, &fleet.key(), "its checksum is wrong"),
-        ("a file that is cut off", &whole[..whole.len() - 100], &fleet.key(), "cut off"),
-        ("a foreign file", b"something else", &fleet.key(), "not a backup"),
+        ("a file that is cut off", &whole[..whole.len() - 100], &fleet.key(), "truncated"),
+        ("a foreign file", b"something else", &fleet.key(), "not a Muster backup"),
     ] {
         fs::write(&bad, bytes)?;
         let refused = fleet.restore(&bad, key)?;

@@ -133,7 +133,10 @@ fn accidentally_founded_fleet_can_be_given_up_to_join_another() -> Result<()> {
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&newcomer)?;
     newcomer.stop()?;
     let used = refusal(&mut newcomer, &["--give-up-fleet"])?;
-    assert!(used.contains("founded itself") && used.contains("clusters: 1") && used.contains("rm -r"), "{used}");
+    assert!(
+        used.contains("created by this machine") && used.contains("clusters: 1") && used.contains("rm -r"),
+        "{used}"
+    );
     assert!(!used.contains("muster serve") && !used.contains("server remove"), "{used}");
 
     // Continue with the copy made before the cluster was created.
@@ -165,7 +168,7 @@ fn rollback_of_sole_voter_is_detected_through_its_learner() -> Result<()> {
     fleet.servers[0].start()?;
     assert_eq!(fleet.servers[0].wait_end(SOON)?, 1);
     let log = fleet.servers[0].log();
-    assert!(log.contains("has lost what it acknowledged") && log.contains("keep its data"), "{log}");
+    assert!(log.contains("has lost acknowledged Raft entries") && log.contains("keep its data"), "{log}");
 
     // To continue with the old data, stop the learner and remove it.
     fleet.servers[0].forget_process();

@@ -75,7 +75,7 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
 
     fs::write(&copy, &whole[..whole.len() - 1])?;
     exports(&fleet.servers[0], "first.tar")?;
-    ensure!(fleet.done(&["audit", "list"])?.contains("snapshot 1 of etcd and the keys of cluster prod"));
+    ensure!(fleet.done(&["audit", "list"])?.contains("etcd snapshot 1 and the keys of cluster prod"));
 
     // Removing a server also rotates the data key.
     let lost = if fleet.leader()? == 2 { 1 } else { 2 };
@@ -97,7 +97,7 @@ fn etcd_snapshot_survives_corruption_server_loss_and_restore() -> Result<()> {
     let (server, settings) = (&mut fleet.servers[0], ["--config", &path("server.toml")]);
     server.done(&[&["storage", "backup", &path("stopped.muster")], key.as_slice(), &settings].concat())?;
     let verified = server.done(&[&["backup", "verify", &path("stopped.muster")], key.as_slice()].concat())?;
-    ensure!(verified.contains("1 snapshots of etcd"), "{verified}");
+    ensure!(verified.contains("1 etcd snapshots"), "{verified}");
     ["data", "data-seal", "operator"].iter().try_for_each(|folder| fs::remove_dir_all(home.join(folder)))?;
     server.done(&[&["restore", &path("fleet.muster")], key.as_slice(), &settings].concat())?;
     server.start()?;
@@ -133,8 +133,7 @@ fn hourly_etcd_snapshots_reach_learner_and_status_reports_staleness() -> Result<
 
     machine.kill()?;
     clock.set(5 * 3_600)?;
-    let is_said =
-        || fleet.muster(&["status"]).map(|status| status.stdout.contains("prod has had no snapshot of its etcd"));
+    let is_said = || fleet.muster(&["status"]).map(|status| status.stdout.contains("prod has had no etcd snapshot"));
     eventually("status says that it is too old", WHILE, || {
         is_said().unwrap_or_default().then_some(()).ok_or(String::new())
     })?;

@@ -113,7 +113,7 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     upgrade.exchange(0, &earlier)?;
     upgrade.waits_for("server 1, 3")?;
     let refused = upgrade.test.fleet.muster(&["server", "finish-upgrade", "--yes"])?;
-    ensure!(refused.code != 0 && refused.stderr.contains("server 1, 3 runs an earlier program"), "{refused:?}");
+    ensure!(refused.code != 0 && refused.stderr.contains("server 1, 3 runs an older version"), "{refused:?}");
     // Resume the upgrade.
     upgrade.exchange(0, &later)?;
     upgrade.exchange(2, &later)?;

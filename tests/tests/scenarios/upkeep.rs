@@ -33,7 +33,7 @@ fn manual_upgrade_is_reconciled_and_orphan_etcd_member_is_reported() -> Result<(
         plane.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
     }
     server.done(&["wait", "cluster/prod", "--for", "workers=1", "--timeout", "2m"])?;
-    says(&server, &["events"], "its control planes run v1.37.0")?;
+    says(&server, &["events"], "the control planes now run v1.37.0")?;
     says(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
     let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
     let said = format!("{}{}", again.stdout, again.stderr);

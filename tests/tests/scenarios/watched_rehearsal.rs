@@ -12,8 +12,8 @@ use muster_tests::{SOON, Server, Terminal, eventually};
 /// Timeout that allows for a slowed-down demo on a busy host.
 const WHILE: Duration = Duration::from_secs(180);
 const CTRL_C: &str = "\u{3}";
-const WAITS: &str = "It begins when you have opened the page";
-const BEGINS: &str = "Cluster demo has its CA";
+const WAITS: &str = "The demo starts when you open the page";
+const BEGINS: &str = "Created cluster demo with its CA";
 
 /// A demo running in a terminal. Dropping it stops the demo gracefully, so that its servers exit
 /// too.

@@ -95,5 +95,5 @@ fn image_for_other_architecture_is_rejected() {
     assert_eq!(system.check(), Ok(()));
     head[18] ^= 1;
     fs::write(root.path().join("bin/sh"), head).unwrap();
-    assert!(system.check().unwrap_err().contains("another processor"));
+    assert!(system.check().unwrap_err().contains("another architecture"));
 }

@@ -15,12 +15,16 @@ const FOLDERS: [&str; 2] = ["/usr/local/bin", "/opt/bin"];
 /// Distributions on which a service cannot be added by writing files, by `ID` in os-release(5),
 /// each with its error message.
 const CLOSED: [(&str, &str); 3] = [
+    ("nixos", "NixOS defines services in its configuration: declare one there that runs `muster-agent run` as root"),
     (
-        "nixos",
-        "NixOS makes its services from its configuration: declare one there that runs `muster-agent run` as root",
+        "talos",
+        "Talos has no kubeadm and does not support extra services: it joins clusters through its own machine \
+         configuration",
     ),
-    ("talos", "Talos has no kubeadm and takes no other services: it joins clusters by its own machine configuration"),
-    ("bottlerocket", "Bottlerocket has no kubeadm and takes no other services: it joins clusters by its own settings"),
+    (
+        "bottlerocket",
+        "Bottlerocket has no kubeadm and does not support extra services: it joins clusters through its own settings",
+    ),
 ];
 
 /// Files that indicate an init system other than systemd.
@@ -79,7 +83,10 @@ impl System<'_> {
     /// not.
     pub(super) fn check(&self) -> Result<(), String> {
         if !self.root.is_dir() {
-            return Err(format!("{} is no folder: --root names where the system is mounted", self.root.display()));
+            return Err(format!(
+                "{} is not a directory: --root must be the mount point of the target system",
+                self.root.display()
+            ));
         }
         let read = |path| fs::read_to_string(self.at(path)).ok();
         let release = read("/etc/os-release").or_else(|| read("/usr/lib/os-release")).unwrap_or_default();
@@ -89,13 +96,13 @@ impl System<'_> {
             return Err((*why).to_owned());
         }
         if self.lacks_systemd(!release.is_empty()) {
-            let why = "this system does not start with systemd, and `install` makes only a systemd service: have its own \
-                       init system run `muster-agent run` as root, and start it again when it ends";
+            let why = "this system does not start with systemd, which `install` requires: configure its init system to \
+                 run `muster-agent run` as root and restart it on exit";
             return Err(why.to_owned());
         }
         if processor(self.program).zip(processor(&self.at("/bin/sh"))).is_some_and(|(own, theirs)| own != theirs) {
-            let why = "this agent is for another processor than that system's /bin/sh: run `install` with the agent for that \
-                       system, which the servers have under /boot/";
+            let why = "the target system's /bin/sh is built for another architecture than this agent: run `install` with \
+                 the matching agent binary, which the servers provide under /boot/";
             return Err(why.to_owned());
         }
         let units = self.at("/etc/systemd/system");
@@ -138,6 +145,6 @@ impl System<'_> {
                 _ => return Ok(folder),
             });
         }
-        Err(format!("{}: name another folder for the agent with --bin-dir", problems.join(", and ")))
+        Err(format!("{}: choose another directory for the binary with --bin-dir", problems.join(", and ")))
     }
 }

@@ -54,7 +54,7 @@ fn physical_ports_are_reported_without_virtual_functions() {
     let macs = boot(1, "", "netNUMBER MAC");
     assert!(
         macs.len() == LIST_MAX && macs.ends_with(&[ONE.into(), TWO.into()]),
-        "nothing shows what they are: {macs:?}"
+        "unidentifiable interfaces must not displace physical ports: {macs:?}"
     );
 }
 

@@ -24,7 +24,7 @@ fn mk_tagged(tag: &str) -> std::process::Child {
     let child = std::process::Command::new("sleep").arg("1000").env(process::TAG, tag).spawn().unwrap();
     let began = std::time::Instant::now();
     while process::tagged(&format!("{}={tag}", process::TAG), &["sleep"]).is_empty() {
-        assert!(began.elapsed() < Duration::from_secs(60), "the program does not begin");
+        assert!(began.elapsed() < Duration::from_secs(60), "the process did not start");
         std::thread::yield_now();
     }
     child

@@ -36,7 +36,7 @@ async fn runtime_without_cri_fails_preflight_with_hint() {
     serve_no_cri(&bench, CONTAINERD);
     bench.write("/etc/containerd/config.toml", "disabled_plugins = [\"cri\"]\n");
     let report = bench.preflight(&worker()).await;
-    let words = ["\"cri\" out of disabled_plugins in /etc/containerd/config.toml", "restart containerd"];
+    let words = ["\"cri\" from disabled_plugins in /etc/containerd/config.toml", "restart containerd"];
     assert!(found(&report, "ContainerRuntimeWithoutCri", &words).fatal);
     // Docker's containerd is acceptable if another runtime provides CRI.
     bench.listen(CRIO);
@@ -120,7 +120,7 @@ async fn port_in_use_fails_preflight_and_names_process() {
     let own = fs::read_to_string("/proc/self/comm").unwrap();
     let report = bench.preflight(&worker()).await;
     assert!(found(&report, "PortsInUse", &[own.trim(), "listens on 10250", "another cluster"]).fatal);
-    assert_eq!(report.findings.len(), 1, "it is said once");
+    assert_eq!(report.findings.len(), 1, "the port is reported only once");
 }
 
 #[tokio::test]

@@ -256,7 +256,7 @@ async fn renewal_is_refused_while_kubeadm_is_running() {
     let bench = Bench::new();
     bench.running.lock().unwrap().push("kubeadm");
     let (ended, _) = run(&bench, &control_plane(), JobKind::RenewCertificates).await;
-    assert!(matches!(&ended, Ended::Failed(failure) if failure.message.contains("kubeadm runs on")), "{ended:?}");
+    assert!(matches!(&ended, Ended::Failed(failure) if failure.message.contains("kubeadm is running on")), "{ended:?}");
 }
 
 #[tokio::test]

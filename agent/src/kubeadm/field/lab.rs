@@ -7,7 +7,7 @@ use super::*;
 
 /// Creates a host that runs real kubeadm preflight checks, after running `prepare` in the
 /// namespace.
-#[expect(clippy::disallowed_methods, reason = "a test looks for the lab")]
+#[expect(clippy::disallowed_methods, reason = "the test reads the lab's location from the environment")]
 fn with_real_kubeadm(prepare: &'static str) -> Arc<Bench> {
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let run = move |script: String| {

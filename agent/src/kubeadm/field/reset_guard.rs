@@ -47,7 +47,7 @@ async fn join_on_existing_member_leaves_its_files_untouched() {
     for kind in [JobKind::Init, JobKind::JoinPrepare, JobKind::JoinWhole, JobKind::JoinWorker] {
         let bench = member(&format!("n2={OWN}"));
         let (ended, _) = run(&bench, &control_plane(), kind).await;
-        assert_unchanged(&bench, &ended, "files of an earlier join");
+        assert_unchanged(&bench, &ended, "files from an earlier join");
         assert_eq!(bench.text("/etc/kubernetes/pki/ca.key"), "the cluster's");
     }
 }

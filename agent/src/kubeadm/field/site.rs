@@ -278,7 +278,7 @@ fn failure_message_is_preserved_and_gets_hint() {
     for (words, fix) in [
         ("failed to get sandbox image \"k/pause:3.8\": failed to pull image: i/o timeout", "sandbox_image"),
         ("failed to pull image: http: server gave HTTP response to HTTPS client", "hosts.toml"),
-        ("failed to pull image: x509: certificate signed by unknown authority", "trusted"),
+        ("failed to pull image: x509: certificate signed by unknown authority", "trust store"),
         ("x509: certificate is valid for 10.96.0.1, 10.0.0.4, not 203.0.113.9", "certSANs"),
         ("x509: certificate has expired or is not yet valid: current time", "clocks"),
         ("dial tcp: lookup k8s.prod on 127.0.0.53:53: server misbehaving", "/etc/hosts"),

@@ -36,10 +36,11 @@ const DISTRIBUTIONS: [&str; 7] =
 
 /// The hint for a machine that lacks the kubelet's configured `resolv.conf`.
 const OTHER_RESOLVER: &str =
-    "make that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs of the cluster file";
+    "create that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs in the cluster file";
 
 /// The hint for when a load balancer uses the API server's port.
-const OTHER_PORT: &str = ". Beside a load balancer, move the API servers with kubeadm.init.localAPIEndpoint.bindPort";
+const OTHER_PORT: &str =
+    ". If it is a load balancer, change the API servers' port with kubeadm.init.localAPIEndpoint.bindPort";
 
 /// The directories whose file systems the kubelet monitors, each with its minimum free space in
 /// percent. These are the `evictionHard` defaults for `nodefs.available` and `imagefs.available`.
@@ -132,8 +133,9 @@ impl Checks<'_> {
         let taken: Vec<String> = ports.iter().map(|port| format!("{} listens on {port}", who(*port))).collect();
         let fix = match (fatal, ports.contains(&super::KUBELET_PORT)) {
             (true, true) => {
-                "another kubelet runs, so this machine may belong to another cluster. Take it out of that cluster, then stop and \
-                 disable that service; `kubeadm reset` does not end k3s, RKE2, k0s or MicroK8s"
+                "another kubelet is running, so this machine may belong to another cluster. Remove it from that \
+                 cluster, then stop and disable that service; `kubeadm reset` does not stop k3s, RKE2, k0s or \
+                 MicroK8s"
             }
             (true, false) => "Kubernetes needs these ports here, so stop that program or give it another port",
             (false, _) => "stop that program if this machine is to be a control plane that needs these ports",
@@ -163,9 +165,9 @@ impl Checks<'_> {
         // A directory that contains `member` is reported as a leftover instead.
         if !inside.is_empty() && !inside.iter().any(|name| name == "member") {
             let names = inside[..inside.len().min(NAMES_MAX)].join(", ");
-            let seen = format!("{dir} is not empty, and kubeadm starts no control plane's etcd there: it has {names}");
+            let seen = format!("{dir} is not empty, so kubeadm refuses to use it for etcd: it contains {names}");
             let fix = format!(
-                "set etcd.local.dataDir in the cluster file to a folder below it, such as {dir}/data, or empty it{}",
+                "set etcd.local.dataDir in the cluster file to a subdirectory, such as {dir}/data, or empty it{}",
                 if dir == ETCD_DIR { " (`kubeadm reset -f` does)" } else { "" },
             );
             let is_ignored = self.needs.ignores(&format!("DirAvailable-{}", dir.replace('/', "-")));
@@ -173,7 +175,8 @@ impl Checks<'_> {
         }
         if let Some(dir) = elsewhere {
             let seen = format!(
-                "{dir} has etcd's data, which holds a control plane back if its cluster has that folder as etcd.local.dataDir"
+                "{dir} contains etcd data, which blocks a control-plane join if it is the cluster's \
+                 etcd.local.dataDir"
             );
             let fix = format!("`kubeadm reset -f` leaves it; if no cluster needs it: `rm -r {dir}/member`");
             self.warn("EtcdData", &seen, &fix);
@@ -203,16 +206,16 @@ impl Checks<'_> {
             let wanted = self.needs.kubelet_flags.get(name);
             let is_known = self.needs.role.is_some();
             if REMOVED.contains(&name.as_str()) {
-                let seen = format!("{file} gives the kubelet --{name}, which it no longer has and does not start with");
+                let seen = format!("{file} gives the kubelet --{name}, a removed flag that prevents it from starting");
                 self.find("KubeletFlag", true, &seen, "remove it");
             } else if OF_NODE.contains(&name.as_str())
                 && wanted.map_or(!is_known, |wanted| !wanted.eq_ignore_ascii_case(value))
             {
                 let record = wanted
-                    .map_or_else(|| "unless that has the same".to_owned(), |wanted| format!("which has {wanted}"));
+                    .map_or_else(|| "unless it has the same value".to_owned(), |wanted| format!("which has {wanted}"));
                 let seen = format!(
-                    "{file} gives the kubelet --{name}={value}. That wins over kubeadm's settings and contradicts the node's record, \
-                     {record}"
+                    "{file} gives the kubelet --{name}={value}. This overrides kubeadm's settings and contradicts \
+                     the node's record, {record}"
                 );
                 let fix = "remove it there, or give the node this value in the cluster file";
                 // Variables and systemd specifiers cannot be expanded here.
@@ -232,7 +235,7 @@ impl Checks<'_> {
             let swaps = self.text("/proc/swaps");
             let devices: Vec<&str> = swaps.lines().skip(1).filter_map(|line| line.split_whitespace().next()).collect();
             let seen = format!("swap is on ({}), and the kubelet does not start with it", devices.join(", "));
-            let lasting = self.swap_at_boot().map_or("take it out of /etc/fstab (or disable zram)", |(_, fix)| fix);
+            let lasting = self.swap_at_boot().map_or("remove it from /etc/fstab (or disable zram)", |(_, fix)| fix);
             let fix = format!(
                 "`swapoff -a` and {lasting}, or set failSwapOn to false under kubeadm.kubelet in the cluster file (in an \
                  imported cluster, in kubelet-config too)"
@@ -246,22 +249,23 @@ impl Checks<'_> {
     fn files(&mut self) {
         let needs = self.needs;
         for path in needs.paths.iter().filter(|path| !self.host.exists(path)) {
-            let usual = "put it there, with the machine's image or by hand, or take it out of the cluster file";
+            let usual = "install it with the machine's image or manually, or remove it from the cluster file";
             let fix = if path.ends_with("resolv.conf") { OTHER_RESOLVER } else { usual };
-            let seen = format!("the cluster's settings name {path}, and this machine does not have it");
+            let seen = format!("the cluster's settings refer to {path}, which does not exist on this machine");
             self.find("FileMissing", true, &seen, fix);
         }
         let written = ["/etc/kubernetes", KUBELET_DIR, &needs.etcd_dir];
         if let Some(dir) = written.into_iter().find(|dir| !dir.is_empty() && self.host.volume(dir).read_only) {
             let seen = format!("{dir} is on a read-only file system, and kubeadm has to write there");
-            self.find("ReadOnly", true, &seen, "mount a writable one there; `dmesg` says if a disk has failed");
+            self.find("ReadOnly", true, &seen, "mount a writable one there; check `dmesg` for disk errors");
         } else if let Some(seen) = self.disk_pressure() {
             self.warn("DiskSpace", &seen, "free space there, or grow the partition");
         }
         let plugins = &needs.volume_plugin_dir;
         if !plugins.is_empty() && !self.host.exists(plugins) && self.host.volume(plugins).read_only {
             let seen = format!(
-                "{plugins} can't be made on a read-only file system, and the controller manager does not start without it"
+                "{plugins} cannot be created on a read-only file system, and the controller manager does not start \
+                 without it"
             );
             let fix = "in the cluster file, give controllerManager.extraArgs a flex-volume-plugin-dir below /opt, and the \
                        kubelet the same volumePluginDir";
@@ -269,8 +273,8 @@ impl Checks<'_> {
         }
         let earlier = ["apiserver.crt", "ca.key", "front-proxy-client.crt"].map(|name| format!("{}/{name}", kept::PKI));
         if let Some(path) = earlier.iter().find(|path| self.host.exists(path) && self.report.leftovers.is_empty()) {
-            let seen = format!("{path} is there already, and kubeadm fails if it is of another cluster");
-            self.warn("EarlierCertificates", &seen, "remove it then");
+            let seen = format!("{path} already exists, and kubeadm fails if it belongs to another cluster");
+            self.warn("EarlierCertificates", &seen, "if so, remove it");
         }
     }
 
@@ -295,9 +299,10 @@ impl Checks<'_> {
         let of_kubelet = self.needs.kubelet_flags.get("node-ip").into_iter().flat_map(|list| list.split(','));
         let mut addresses = of_kubelet.chain([self.needs.api_address.as_str()]).filter_map(|text| text.parse().ok());
         if let Some(address) = addresses.find(|address| !self.host.has_address(*address)) {
-            let seen = format!("the node is to use {address}, and no interface of this machine has that address");
-            let fix = "write one that `ip address` shows as its `address` in the cluster file. A public address in front of a \
-                       NAT belongs in the endpoint";
+            let seen =
+                format!("the node is configured to use {address}, but no interface of this machine has that address");
+            let fix = "set the node's `address` in the cluster file to one that `ip address` shows. A public address in \
+                 front of a NAT belongs in the endpoint";
             self.warn("Address", &seen, fix);
         }
     }

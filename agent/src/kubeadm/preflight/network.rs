@@ -64,7 +64,7 @@ impl Checks<'_> {
         let (left, routes): (Vec<Route>, Vec<Route>) = self.routes().into_iter().partition(is_left);
         if let Some(Route { interface, to, .. }) = left.iter().find(|route| route.interface != "*") {
             let seen =
-                format!("{interface} with {to} is left of an earlier network plugin, and Pods may get no network");
+                format!("{interface} with {to} was left by an earlier network plugin, and may break Pod networking");
             self.warn(
                 "NetworkLeftovers",
                 &seen,
@@ -80,7 +80,7 @@ impl Checks<'_> {
                 self.warn(
                     "Subnet",
                     &seen,
-                    &format!("change one of them; {field} only until the cluster has a control plane"),
+                    &format!("change one of them; {field} cannot change once the cluster has a control plane"),
                 );
             }
         }
@@ -105,7 +105,7 @@ impl Checks<'_> {
         let subnets = self.of_cluster();
         let inside = |server: &IpAddr| Some((*server, *subnets.iter().find(|(_, subnet)| subnet.contains(server))?));
         let problem = if let Some(server) = servers.iter().find(|server| server.is_loopback()) {
-            format!("names {server}, which in a Pod is the Pod itself: CoreDNS ends with \"Loop detected\"")
+            format!("names {server}, which in a Pod is the Pod itself: CoreDNS exits with \"Loop detected\"")
         } else if let Some((server, (field, subnet))) = servers.first().and_then(inside) {
             format!("begins with {server}, which lies in the cluster's {field} {subnet}")
         } else if servers.len() > NAME_SERVERS_MAX {
@@ -115,7 +115,8 @@ impl Checks<'_> {
         } else {
             return;
         };
-        let fix = "write the site's name servers there, or name another file as kubeadm.kubelet.resolvConf in the cluster file";
+        let fix = "list the site's name servers there, or set kubeadm.kubelet.resolvConf in the cluster file to another \
+             file";
         self.warn("NameServers", &format!("{file} {problem}"), fix);
     }
 
@@ -146,7 +147,7 @@ impl Checks<'_> {
         // Network plugins inherit the runtime's environment and connect to the first Service IP.
         let services = subnets(&self.needs.service_subnet).next();
         let first = services.and_then(|subnet| subnet.hosts().nth(usize::from(subnet.addr().is_ipv6())));
-        let (of_endpoint, of_services) = ("the cluster's endpoint", "the API's Service");
+        let (of_endpoint, of_services) = ("the cluster's endpoint", "the API server's Service");
         for (who, proxy, what, target) in [
             ("the agent, which kubeadm inherits", self.host.proxy(), of_endpoint, endpoint.clone()),
             ("the kubelet", self.proxy_of(&["kubelet"]), of_endpoint, endpoint),
@@ -161,7 +162,8 @@ impl Checks<'_> {
             if proxy.takes(&host, port) {
                 let Proxy { address, exceptions } = proxy;
                 let seen = format!(
-                    "requests to {what} {host} go through the proxy {address}, by HTTPS_PROXY of {who}; NO_PROXY is {exceptions:?}"
+                    "requests to {what} {host} go through the proxy {address}, set by HTTPS_PROXY of {who}; \
+                     NO_PROXY is {exceptions:?}"
                 );
                 let all = [host].into_iter().chain(self.of_cluster().into_iter().map(|(_, subnet)| subnet.to_string()));
                 let all = all.collect::<Vec<_>>().join(",");

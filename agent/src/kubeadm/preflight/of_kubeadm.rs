@@ -28,17 +28,20 @@ const OF_FORWARDING: [&str; 4] = [
 
 /// Remediation hints by check name prefix.
 const ADVICE: [(&str, &str); 11] = [
-    ("FileContent--proc-sys-net-bridge", "run `modprobe br_netfilter`, and name it in /etc/modules-load.d"),
+    ("FileContent--proc-sys-net-bridge", "run `modprobe br_netfilter`, and list it in /etc/modules-load.d"),
     ("FileContent--proc-sys", "set it with `sysctl -w`, and in a file in /etc/sysctl.d"),
     ("FileExisting-", "install the package that has it"),
-    ("NumCPU", "a control plane needs more, or NumCPU in ignorePreflightErrors of the cluster file"),
-    ("Mem", "a control plane needs more, or Mem in ignorePreflightErrors of the cluster file"),
-    ("SystemVerification", "change the kernel or its arguments, or name this check in ignorePreflightErrors"),
-    ("Firewalld", "open them and the network plugin's with `firewall-cmd --permanent --add-port`, and reload"),
-    ("KubeletVersion", "install the kubelet in the cluster's version"),
+    ("NumCPU", "add CPUs, or add NumCPU to ignorePreflightErrors in the cluster file"),
+    ("Mem", "add memory, or add Mem to ignorePreflightErrors in the cluster file"),
+    ("SystemVerification", "change the kernel or its arguments, or add this check to ignorePreflightErrors"),
+    (
+        "Firewalld",
+        "open these ports and the network plugin's ports with `firewall-cmd --permanent --add-port`, and reload",
+    ),
+    ("KubeletVersion", "install the kubelet at the cluster's version"),
     ("IsPrivilegedUser", "run the agent as root"),
     ("HTTPProxy", "add the cluster's addresses to NO_PROXY"),
-    ("Service-Kubelet", "kubeadm starts the kubelet as the service `kubelet`, which its package brings"),
+    ("Service-Kubelet", "kubeadm needs the `kubelet` service: install the kubelet package, which provides it"),
 ];
 
 /// Runs kubeadm's checks and returns their findings, except those already covered by `report`.
@@ -58,7 +61,7 @@ pub(super) async fn findings(host: &dyn Host, needs: &Requirements, report: &Pre
     let failed = |message: String, fatal| Finding { check: "KubeadmPreflight".to_owned(), message, fatal };
     let output = match ran {
         Ok(output) if matches!(output.exit, Exit::Code(Some(_))) => output,
-        Ok(_) => return vec![failed("kubeadm's checks did not end; they are run again".to_owned(), true)],
+        Ok(_) => return vec![failed("kubeadm's checks did not finish and will be retried".to_owned(), true)],
         Err(error) => return vec![failed(format!("kubeadm's checks could not be run with {path}: {error}"), true)],
     };
     let lines: Vec<String> = output.lines.iter().map(|line| Scrubber::default().foreign_line(line)).collect();
@@ -116,7 +119,7 @@ fn finding(line: &str, needs: &Requirements) -> Option<Finding> {
     let advice = ADVICE.iter().find(|(start, _)| check.starts_with(start));
     let by_words = crate::kubeadm::advice::by_words(text).filter(|_| check == "SystemVerification");
     let advice = by_words.or(advice.map(|(_, advice)| *advice));
-    let usual = format!("mend that, or name {check} in ignorePreflightErrors of the cluster file");
+    let usual = format!("fix this, or add {check} to ignorePreflightErrors in the cluster file");
     let message = format!("{text}; {}", advice.unwrap_or(&usual));
     Some(Finding { check: check.to_owned(), message, fatal })
 }

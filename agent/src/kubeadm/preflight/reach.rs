@@ -39,7 +39,8 @@ impl Checks<'_> {
     pub(super) async fn reach(&mut self) {
         let mut targets = self.registries().await;
         for authority in &self.needs.etcd {
-            let fix = "start etcd there, or open its ports in the firewalls between; control planes need 2379 and 2380 both ways";
+            let fix =
+                "start etcd there, or open its ports in any firewalls; control planes need 2379 and 2380 both ways";
             targets.push((authority.clone(), "Etcd", "etcd".to_owned(), fix.to_owned()));
         }
         let mut tries = JoinSet::new();
@@ -70,8 +71,9 @@ impl Checks<'_> {
         // A containerised agent has a different /etc/hosts from the host.
         let is_listed = self.settings_in("/etc/hosts").split_whitespace().any(|name| name == host);
         if let (Err(why), false) = (&found, is_listed) {
-            let seen = format!("the name of the cluster's endpoint {endpoint} does not resolve here: {why}");
-            let fix = "enter it in DNS or in /etc/hosts of each machine, or correct spec.kubernetes.endpoint in the cluster file";
+            let seen = format!("the cluster's endpoint {endpoint} does not resolve on this machine: {why}");
+            let fix = "add it to DNS or to /etc/hosts on each machine, or correct spec.kubernetes.endpoint in the \
+                 cluster file";
             self.find("Endpoint", UNKNOWN_NAME.iter().any(|words| why.contains(words)), &seen, fix);
         }
         found.unwrap_or_default()
@@ -84,9 +86,7 @@ impl Checks<'_> {
         self.node_address(addresses.first().filter(|_| !is_own));
         let Some(port) = addresses.first().map(SocketAddr::port) else { return };
         let fix = match needs.stage {
-            Stage::Later => {
-                "open this port in the firewalls on the way, and look at the load balancer and the API servers"
-            }
+            Stage::Later => "open this port in any firewalls, and check the load balancer and the API servers",
             // The API server will listen there, or a static Pod may provide the address.
             Stage::First if (is_own && port == needs.api_port) || self.static_pods() => return,
             Stage::First => {
@@ -111,7 +111,7 @@ impl Checks<'_> {
         let towards = endpoint.filter(|it| it.is_ipv4()).and_then(|it| self.host.source_towards(it.ip()));
         let seen = match towards.filter(|towards| *towards != own) {
             Some(towards) => format!("but it reaches the cluster's endpoint from {towards}"),
-            None if own == OF_NAT => "which each virtual machine behind a NAT adapter has".to_owned(),
+            None if own == OF_NAT => "which all virtual machines behind a NAT adapter share".to_owned(),
             None => return,
         };
         let fix = "if other nodes can't reach it there, list it under `nodes` of its pool in the cluster file, with its `name` and `address`";
@@ -129,14 +129,15 @@ impl Checks<'_> {
             let has_admin = words.windows(2).any(|two| two == ["path:", "/etc/kubernetes/admin.conf"]);
             if text.contains("kube-vip") && has_admin && super::minor(&self.report.kubeadm_version) >= Some(29) {
                 let seen = format!(
-                    "{file} gives kube-vip admin.conf, which has no rights until kubeadm init has reached the endpoint"
+                    "{file} gives kube-vip admin.conf, which has no permissions until kubeadm init has reached the \
+                     endpoint"
                 );
-                self.warn("KubeVip", &seen, "on the first control plane, write super-admin.conf in its hostPath");
+                self.warn("KubeVip", &seen, "on the first control plane, use super-admin.conf as its hostPath");
             }
             let is_missing = |name: &&str| !name.is_empty() && !self.host.exists(&format!("/sys/class/net/{name}"));
             if let Some(name) = after(["vip_interface", "value:"]).filter(is_missing) {
-                let seen = format!("{file} names the interface {name}, and this machine has none of that name");
-                self.warn("KubeVip", &seen, "write one that `ip link` shows as vip_interface");
+                let seen = format!("{file} refers to the interface {name}, which does not exist on this machine");
+                self.warn("KubeVip", &seen, "set vip_interface to an interface that `ip link` shows");
             }
         }
         !names.is_empty()
@@ -162,8 +163,8 @@ impl Checks<'_> {
         let mut targets: Vec<Target> = Vec::new();
         let of_sandbox = "that is the runtime's sandbox image, and imageRepository does not change it: set sandbox_image in \
                           /etc/containerd/config.toml (`sandbox` from containerd 2 on, pause_image for CRI-O), and restart the runtime";
-        let usual = "give the runtime's service HTTPS_PROXY or a mirror, name another registry as kubeadm.cluster.imageRepository, or \
-                     load the images beforehand (`ctr -n k8s.io images import`)";
+        let usual = "give the runtime's service HTTPS_PROXY or a mirror, set kubeadm.cluster.imageRepository to another \
+             registry, or load the images beforehand (`ctr -n k8s.io images import`)";
         for (image, fix) in [(of_cluster, usual), (sandbox, of_sandbox)] {
             // Without a dot or a port, the first component is not a host name.
             let Some(host) = image.split('/').next().filter(|host| host.contains(['.', ':'])) else { continue };

@@ -49,15 +49,15 @@ pub(super) async fn inspect(host: &dyn Host, needs: &Requirements, report: &mut 
     let config = read(host, CONTAINERD_CONFIG);
     let list = config.lines().skip_while(|line| !line.trim_start().starts_with("disabled_plugins")).collect::<String>();
     let advice = if list.split(']').next().is_some_and(|list| list.contains("cri")) {
-        format!("take \"cri\" out of disabled_plugins in {CONTAINERD_CONFIG}, and restart containerd")
+        format!("remove \"cri\" from disabled_plugins in {CONTAINERD_CONFIG}, and restart containerd")
     } else {
         let said = logs::last_of_runtime(host).await;
         format!(
-            "take \"cri\" out of disabled_plugins if containerd's settings have it there, and restart containerd. Otherwise its CRI \
-             plugin has failed, or the runtime is too old (containerd before 1.6, CRI-O before 1.20){said}"
+            "remove \"cri\" from containerd's disabled_plugins if it is listed, and restart containerd. Otherwise \
+             its CRI plugin has failed, or the runtime is too old (containerd before 1.6, CRI-O before 1.20){said}"
         )
     };
-    let message = format!("{socket} answers, but without the CRI that the kubelet needs: {advice}");
+    let message = format!("{socket} responds, but does not serve the CRI that the kubelet needs: {advice}");
     Some(Finding { check: "ContainerRuntimeWithoutCri".to_owned(), message, fatal: true })
 }
 

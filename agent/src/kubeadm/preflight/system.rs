@@ -34,7 +34,7 @@ impl Checks<'_> {
         let (own, wanted) = (&self.report.kubeadm_version, &self.needs.kubernetes_version);
         if super::minor(own).zip(super::minor(wanted)).is_some_and(|(own, wanted)| own < wanted) {
             let seen = format!("kubeadm {own} is older than the cluster's {wanted}, which kubeadm does not support");
-            self.warn("KubeadmOlder", &seen, &format!("install kubeadm and the kubelet in {wanted}"));
+            self.warn("KubeadmOlder", &seen, &format!("install kubeadm and the kubelet at {wanted}"));
         }
         if self.report.container_runtime.starts_with("containerd") {
             self.containerd();
@@ -62,9 +62,10 @@ impl Checks<'_> {
     fn kernel(&mut self) {
         let host = self.host;
         if host.exists("/proc/sys/net/ipv4") && self.text("/proc/sys/net/bridge/bridge-nf-call-iptables") != "1" {
-            let seen = "net.bridge.bridge-nf-call-iptables is not 1: Flannel does not start, and Pods on a bridge reach no Service";
-            let fix = "unless the network plugin does without, `modprobe br_netfilter`, name it in /etc/modules-load.d, and set this \
-                       in /etc/sysctl.d";
+            let seen = "net.bridge.bridge-nf-call-iptables is not 1: Flannel does not start, and Pods on a bridge cannot \
+                 reach Services";
+            let fix = "if the network plugin needs it, run `modprobe br_netfilter`, list it in /etc/modules-load.d, and \
+                 set this in /etc/sysctl.d";
             self.warn("BridgeNetfilter", seen, fix);
         }
         if host.exists("/dev/null") && !host.exists("/dev/kmsg") {
@@ -76,7 +77,7 @@ impl Checks<'_> {
             );
         }
         if self.needs.service_subnet.contains(':') && self.text("/proc/sys/net/ipv6/conf/all/disable_ipv6") == "1" {
-            let seen = format!("IPv6 is off, and the cluster's Services have {}", self.needs.service_subnet);
+            let seen = format!("IPv6 is off, but the cluster's service subnet is {}", self.needs.service_subnet);
             self.warn("Ipv6", &seen, "set net.ipv6.conf.all.disable_ipv6 to 0 with `sysctl -w`, and in /etc/sysctl.d");
         }
     }
@@ -98,7 +99,7 @@ impl Checks<'_> {
             self.mount_of(etcd).filter(|(_, kind)| ["tmpfs", "rootfs", "nfs", "nfs4"].contains(&kind.as_str()))
         {
             let seen = format!(
-                "etcd's folder {etcd} is on {point}, which is {kind}: etcd needs a local disk that outlives a reboot"
+                "etcd's data directory {etcd} is on {point}, which is {kind}: etcd needs a persistent local disk"
             );
             self.warn("EtcdDisk", &seen, "mount one there, or set etcd.local.dataDir in the cluster file");
         }
@@ -107,16 +108,16 @@ impl Checks<'_> {
     fn mounts(&mut self) {
         if self.mount_of("/").is_some_and(|(_, kind)| kind == "rootfs") && !self.runtime_settings().contains("ivot") {
             let seen =
-                "the system runs in its initramfs (rootfs), where runc can't start a container: pivot_root fails";
+                "the system runs from its initramfs (rootfs), where runc can't start a container: pivot_root fails";
             self.warn(
                 "RootFileSystem",
                 seen,
-                "let the image copy itself to a tmpfs or a disk, and switch_root to that",
+                "copy the root file system to a tmpfs or a disk at boot, and switch_root to it",
             );
         }
         let mounts = self.text("/proc/mounts");
         for (folder, effect) in
-            [(CNI_DIR, "no network plugin runs"), ("/var/lib/kubelet", "Pods run no program in a volume")]
+            [(CNI_DIR, "network plugins cannot run"), ("/var/lib/kubelet", "Pods cannot run binaries from volumes")]
         {
             let Some((point, _)) = self.mount_of(folder) else { continue };
             let line = mounts.lines().rfind(|line| line.split(' ').nth(1) == Some(point.as_str())).unwrap_or_default();
@@ -125,7 +126,7 @@ impl Checks<'_> {
                 self.warn(
                     "NoExec",
                     &seen,
-                    &format!("`mount -o remount,exec {point}`, and take noexec out of /etc/fstab"),
+                    &format!("`mount -o remount,exec {point}`, and remove noexec from /etc/fstab"),
                 );
             }
         }
@@ -136,7 +137,7 @@ impl Checks<'_> {
         let fstab = self.settings_in("/etc/fstab");
         let is_swap = |line: &&str| line.split_whitespace().nth(2) == Some("swap") && !line.contains("noauto");
         if let Some(device) = fstab.lines().find(is_swap).and_then(|line| line.split_whitespace().next()) {
-            return Some((format!("{device} in /etc/fstab"), "take its line out of /etc/fstab"));
+            return Some((format!("{device} in /etc/fstab"), "remove its line from /etc/fstab"));
         }
         let zram = ZRAM_FILES.into_iter().find(|file| self.host.exists(file) || self.host.link_target(file).is_some());
         if let Some(file) = zram.filter(|file| self.settings_in(file).contains("[zram")) {
@@ -150,7 +151,7 @@ impl Checks<'_> {
     /// Warns about settings that would enable swap or disable IP forwarding at the next boot.
     fn next_boot(&mut self) {
         if let Some((what, fix)) = self.swap_at_boot().filter(|_| self.needs.refuses_swap && !self.report.swap_on) {
-            let seen = format!("{what} turns swap on at the next boot, and the kubelet does not start then");
+            let seen = format!("{what} turns swap on at the next boot, which prevents the kubelet from starting");
             self.warn("SwapAtBoot", &seen, fix);
         }
         // The last line of the last file takes precedence.
@@ -161,8 +162,9 @@ impl Checks<'_> {
             Some((file, is_off))
         });
         if let Some((file, true)) = values.next_back() {
-            let seen = format!("{file} sets net.ipv4.ip_forward to 0, so after the next boot Pods reach no other node");
-            self.warn("ForwardingAtBoot", &seen, "write 1 there");
+            let seen =
+                format!("{file} sets net.ipv4.ip_forward to 0, so after the next boot Pods cannot reach other nodes");
+            self.warn("ForwardingAtBoot", &seen, "set it to 1 in that file");
         }
     }
 
@@ -174,11 +176,11 @@ impl Checks<'_> {
             let ports = [needs.api_port, super::KUBELET_PORT].into_iter().filter(|port| *port != 0).chain(of_etcd);
             let closed: Vec<String> = ports.map(|port| port.to_string()).filter(|port| !rules.contains(port)).collect();
             if !closed.is_empty() {
-                let seen = format!("ufw is on, and no rule names port {}", closed.join(", "));
+                let seen = format!("ufw is on, and no rule allows port {}", closed.join(", "));
                 self.warn(
                     "Firewall",
                     &seen,
-                    "let the other nodes in, also for the network plugin: `ufw allow from NETWORK`",
+                    "allow traffic from the other nodes, including the network plugin's: `ufw allow from NETWORK`",
                 );
             }
         }
@@ -203,8 +205,7 @@ impl Checks<'_> {
         let is_old = self.report.container_runtime.starts_with("containerd 1.");
         let has_systemd = value_of(&settings, "SystemdCgroup") == Some("true");
         if is_old && self.needs.systemd_cgroups && !has_systemd && host.exists("/sys/fs/cgroup/cgroup.controllers") {
-            let seen =
-                "the kubelet will use systemd's cgroups, and containerd does not: Pods then restart again and again";
+            let seen = "the kubelet will use systemd's cgroups, and containerd does not: Pods will restart repeatedly";
             self.warn("CgroupDriver", seen, &restart("set SystemdCgroup = true in runc's options"));
         } else if is_old && self.needs.cgroupfs && has_systemd {
             let seen = "the cluster's kubelets have cgroupDriver cgroupfs, and containerd uses systemd's cgroups: no Pod starts";
@@ -239,11 +240,7 @@ impl Checks<'_> {
         }
         let has_own = value_of(&settings, "BinaryName").is_some();
         if host.has_program("containerd") && !has_own && !host.has_program("runc") {
-            self.warn(
-                "RuncMissing",
-                "containerd starts containers with runc, and this machine has none",
-                "install runc",
-            );
+            self.warn("RuncMissing", "containerd starts containers with runc, which is not installed", "install runc");
         }
     }
 }

@@ -101,7 +101,8 @@ async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &
     let (host, name) = (kubeadm.host.as_ref(), pod.name);
     let began = Instant::now();
     while pod.process(host).is_some() && kubeadm.lacks_kubelet().await {
-        pause(began, ANSWER_LIMIT, job, &format!("{name} is not restarted, because the kubelet does not run")).await?;
+        pause(began, ANSWER_LIMIT, job, &format!("{name} was not restarted, because the kubelet is not running"))
+            .await?;
     }
     let Some(old) = pod.process(host) else {
         if host.port_in_use(pod.port) && !before.had_run_out {
@@ -114,10 +115,10 @@ async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &
         return Ok(false);
     };
     feed.progress(Progress::Phase("restart".to_owned()));
-    feed.line(format!("[restart] ending {name}, process {}; the kubelet starts it again", old.pid));
+    feed.line(format!("[restart] stopping {name}, process {}; the kubelet starts it again", old.pid));
     let end = |kill| {
         host.end_pod_process(&old, kill)
-            .map_err(|error| failed(Cause::Forbidden, format!("cannot end {name}: {error}")))
+            .map_err(|error| failed(Cause::Forbidden, format!("cannot stop {name}: {error}")))
     };
     end(false)?;
     let began = Instant::now();
@@ -125,12 +126,12 @@ async fn restart(kubeadm: &Kubeadm, pod: Pod, before: Before, job: &Job, feed: &
         if began.elapsed() >= END_LIMIT {
             end(true)?;
         }
-        pause(began, END_LIMIT * 2, job, &format!("{name} does not end")).await?;
+        pause(began, END_LIMIT * 2, job, &format!("{name} did not exit")).await?;
     }
     // The current PID and when it was first observed.
     let mut seen = (None, Instant::now());
     while !before.had_run_out && (seen.0.is_none() || seen.1.elapsed() < SETTLED) {
-        pause(began, START_LIMIT, job, &format!("{name} has not come back: its log is in /var/log/pods")).await?;
+        pause(began, START_LIMIT, job, &format!("{name} did not restart: its log is in /var/log/pods")).await?;
         let now = pid(host, pod);
         if now != seen.0 {
             seen = (now, Instant::now());

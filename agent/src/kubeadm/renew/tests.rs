@@ -86,7 +86,7 @@ fn renewed_kubeconfig_keeps_second_ca() {
     };
     assert_eq!(kept(&both, &first), Some(mk_kubeconfig(&both, &leaf)));
     assert_eq!(kept(&both, &third), Some(mk_kubeconfig(&format!("{third}\n{both}"), &leaf)));
-    assert_eq!(kept(&first, &second), None, "one authority that was replaced is not brought back");
+    assert_eq!(kept(&first, &second), None, "a single replaced CA is not restored");
 }
 
 #[tokio::test]
@@ -121,7 +121,7 @@ async fn kubelet_certificate_becomes_symlink_and_is_reported_when_expired() {
     machine.remove(&API_SERVER.path()).unwrap();
     let worker = kubeadm.preflight(Standing { joined: true, begun: true }).await;
     let found = worker.finding("KubeletCertificate").unwrap();
-    assert!(found.message.contains("has run out") && found.message.contains("kubeadm reset"), "{found:?}");
+    assert!(found.message.contains("has expired") && found.message.contains("kubeadm reset"), "{found:?}");
 }
 
 #[test]

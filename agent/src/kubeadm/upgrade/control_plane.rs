@@ -44,23 +44,25 @@ impl Upgrade<'_> {
         let (Some(now), Some(next)) = (render::present_image(self.host, ETCD), self.image_of_etcd_step()) else {
             return Err(failed(
                 Cause::InvalidConfiguration,
-                "this machine has no etcd of kubeadm's, or no tag was named",
+                "this machine has no kubeadm-managed etcd, or no etcd tag was given",
             ));
         };
         let (from, to) = (render::version(Some(now.clone())), Numbers::of(&self.target.etcd_tag));
         if from >= to {
             self.await_healthy().await?;
-            return Ok(done(format!("etcd has {now} already")));
+            return Ok(done(format!("etcd already runs {now}")));
         }
         let minor = |version: Option<Numbers>| version.map(|it| (it.major, it.minor));
         if minor(from) != minor(to) {
-            let message = format!("{now} is not of the minor version of {next}: bring etcd there by hand first");
+            let message = format!(
+                "{now} and {next} have different minor versions: upgrade etcd to that minor version manually first"
+            );
             return Err(failed(Cause::UnsupportedVersion, message));
         }
         self.get_images(std::slice::from_ref(&next)).await?;
         let manifest = Zeroizing::new(notes::read(self.host, &ETCD.manifest()).replace(&now, &next));
         self.exchange(&[(ETCD, manifest)]).await?;
-        Ok(done(format!("etcd has {next}")))
+        Ok(done(format!("etcd runs {next}")))
     }
 
     pub(super) async fn upgrade_control_plane(&self) -> Result<Seen, Ended> {
@@ -73,7 +75,7 @@ impl Upgrade<'_> {
         self.install(&staged).await?;
         if !self.target.first && cluster["kubernetesVersion"] != version.as_str() {
             let message =
-                format!("kubeadm-config does not say {version} yet: the first control plane has to end first");
+                format!("kubeadm-config is not at {version} yet: the first control plane must finish upgrading first");
             return Err(failed(Cause::UnsupportedVersion, message));
         }
         let rendered = self.render(&cluster).await?;
@@ -203,9 +205,9 @@ impl Upgrade<'_> {
             Err(_) => "still not healthy",
         };
         forget()?;
-        let but = if keeps_etcd { " but for etcd's" } else { "" };
+        let but = if keeps_etcd { " except etcd's" } else { "" };
         Err(reworded(failure, |why| {
-            format!("the old manifests are back{but}, and the control plane is {state}; {why}")
+            format!("the old manifests were restored{but}, and the control plane is {state}; {why}")
         }))
     }
 
@@ -250,7 +252,7 @@ impl Upgrade<'_> {
             let Some(image) = images.iter().find(|image| !shown.iter().any(|it| last(it) == last(image))) else {
                 return Ok(());
             };
-            let problem = format!("the kubelet has not told the cluster of its Pod with {image}");
+            let problem = format!("the kubelet has not published a mirror Pod with {image}");
             self.pause(began, AWAY_LIMIT * 2, Cause::KubeletUnhealthy, &problem).await?;
         }
     }

@@ -95,7 +95,7 @@ impl Upgrade<'_> {
     }
 
     async fn image_state(&self, socket: &str, image: &str) -> Result<ImageState, Ended> {
-        let silent = |error| failed(Cause::ContainerRuntime, format!("the container runtime is away: {error}"));
+        let silent = |error| failed(Cause::ContainerRuntime, format!("the container runtime is unreachable: {error}"));
         self.host.image_state(socket, image).await.map_err(silent)
     }
 

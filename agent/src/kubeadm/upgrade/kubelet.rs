@@ -49,7 +49,8 @@ impl Upgrade<'_> {
                 // flags.
                 match self.run(next, &["--help", &format!("{flag}=true")]).await {
                     Err(Ended::Failed(failure)) if failure.message.contains("unknown flag") => {
-                        let message = format!("the kubelet of {version} does not know {flag}: take it out of {file}");
+                        let message =
+                            format!("the kubelet of {version} does not support {flag}: remove it from {file}");
                         return Err(failed(Cause::InvalidConfiguration, message));
                     }
                     Err(Ended::Stopped) => return Err(Ended::Stopped),
@@ -90,8 +91,8 @@ impl Upgrade<'_> {
             if ended == Ended::Stopped || self.noted(PODS_ENDED).is_none() {
                 return Err(ended);
             }
-            let state = if self.go_back().await.is_ok() { "runs again" } else { "does not run either" };
-            return Err(reworded(ended, |why| format!("the kubelet of before {state}; {why}")));
+            let state = if self.go_back().await.is_ok() { "is running again" } else { "does not start either" };
+            return Err(reworded(ended, |why| format!("the previous kubelet {state}; {why}")));
         }
         // Install packages last: a package manager may block for minutes, and may restart the
         // kubelet.
@@ -147,7 +148,7 @@ impl Upgrade<'_> {
     async fn await_process(&self) -> Result<(), Ended> {
         let began = Instant::now();
         while self.kubeadm.lacks_kubelet().await {
-            self.pause(began, AWAY_LIMIT, Cause::KubeletUnhealthy, "the kubelet does not run").await?;
+            self.pause(began, AWAY_LIMIT, Cause::KubeletUnhealthy, "the kubelet is not running").await?;
         }
         Ok(())
     }
@@ -166,7 +167,7 @@ impl Upgrade<'_> {
                 Err(failure) => failure.message,
                 Ok(node) if !node.found => node.message,
                 Ok(node) if !self.is_target(&node.kubelet_version) => {
-                    format!("the Node says {}", node.kubelet_version)
+                    format!("the Node reports kubelet version {}", node.kubelet_version)
                 }
                 Ok(node) if node.ready || !ready => return Ok(node),
                 Ok(node) => format!("the Node is not Ready: {}", node.message),

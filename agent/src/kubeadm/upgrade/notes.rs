@@ -178,7 +178,7 @@ impl Upgrade<'_> {
         left.push(if is_last { STAGE.to_owned() } else { format!("{STAGE}/{FOLDERS}.json") });
         for path in left {
             if let Err(error) = self.host.remove_all(&path) {
-                self.feed.line(format!("[clean-up] {path} is left: {error}"));
+                self.feed.line(format!("[clean-up] cannot delete {path}: {error}"));
             }
         }
     }

@@ -67,7 +67,8 @@ impl Upgrade<'_> {
             Some("zypper") => Ok(Manager::Zypper),
             Some(manager) => Ok(Manager::Dnf(manager)),
             None => {
-                let message = format!("{name} is not from a package called {name}: name its file with --files");
+                let message =
+                    format!("{name} was not installed from a package called {name}: provide its binary with --files");
                 Err(failed(Cause::PreflightFailed, message))
             }
         }
@@ -131,15 +132,16 @@ impl Upgrade<'_> {
         let advice = |why: String| {
             let why = why.trim_end_matches('.');
             format!(
-                "{why}. Each minor version has a repository of its own: add that of v1.{minor} on this machine, or \
-                 name files with --files"
+                "{why}. Each minor version has its own repository: add the v1.{minor} repository on this machine, \
+                 or provide binaries with --files"
             )
         };
         self.manage(manager, flags, programs).await.map_err(|ended| reworded(ended, advice))?;
         if manager == Manager::Apt && programs.contains(&KUBEADM) {
             let steps = self.manage(manager, &["--simulate"], &[KUBEADM]).await?;
             if steps.iter().any(|step| step.starts_with("Inst kubelet ")) {
-                let message = "this package of kubeadm would bring a kubelet before its turn: name files with --files";
+                let message =
+                    "this kubeadm package would also upgrade the kubelet too early: provide binaries with --files";
                 return Err(failed(Cause::PreflightFailed, message));
             }
         }

@@ -96,7 +96,7 @@ impl Upgrade<'_> {
                     None if program == KUBECTL => continue,
                     None => {
                         let (name, processor) = (program.name, std::env::consts::ARCH);
-                        let message = format!("the named files have no {name} for {processor}: add it to them");
+                        let message = format!("the provided files have no {name} for {processor}: add one");
                         return Err(failed(Cause::InvalidConfiguration, message));
                     }
                 }
@@ -120,14 +120,16 @@ impl Upgrade<'_> {
         let (Program { name, staged, .. }, wanted) = (program, &self.target.version);
         let place = self.host.program_path(name).unwrap_or_default();
         let message = match self.version(program, staged).await {
-            _ if self.host.volume(STAGE).no_exec => format!("no program can run in {STAGE}: mount it without noexec"),
+            _ if self.host.volume(STAGE).no_exec => {
+                format!("binaries cannot run from {STAGE}: mount it without noexec")
+            }
             _ if place.is_empty() => format!("there is no {name} on this machine to replace: install it"),
             _ if self.host.volume(&place).read_only => {
-                format!("{place} is on a read-only file system: give this machine {wanted} by a new image")
+                format!("{place} is on a read-only file system: upgrade this machine to {wanted} with a new OS image")
             }
             version if self.is_target(&version) => return Ok(()),
-            version if version.is_empty() => format!("the new {name} does not run: is it for this processor?"),
-            version => format!("the new {name} says {version}, not {wanted}: name the right file"),
+            version if version.is_empty() => format!("the new {name} does not run: is it built for this architecture?"),
+            version => format!("the new {name} reports {version}, not {wanted}: provide the correct file"),
         };
         Err(failed(Cause::PreflightFailed, message))
     }

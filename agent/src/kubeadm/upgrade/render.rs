@@ -121,7 +121,7 @@ impl Upgrade<'_> {
     pub(super) async fn render(&self, cluster: &Value) -> Result<Option<Vec<Manifest>>, Ended> {
         let manifests = match self.dry_run(cluster).await {
             Err(Ended::Failed(failure)) => {
-                self.feed.line(format!("[exchange] kubeadm will exchange the Pods one by one: {}", failure.message));
+                self.feed.line(format!("[exchange] kubeadm will replace the Pods one by one: {}", failure.message));
                 return Ok(None);
             }
             ended => ended?,
@@ -131,8 +131,8 @@ impl Upgrade<'_> {
             if now != next {
                 let (path, now, next) = (pod.manifest(), now.join(", "), next.join(", "));
                 let message = format!(
-                    "{path} has the cluster's data at {now}, and kubeadm would write {next}: put the present places into \
-                     kubeadm-config or a patch"
+                    "{path} has the cluster's data at {now}, and kubeadm would write {next}: set the current \
+                     locations in kubeadm-config or a patch"
                 );
                 return Err(failed(Cause::InvalidConfiguration, message));
             }
@@ -143,9 +143,9 @@ impl Upgrade<'_> {
     async fn dry_run(&self, cluster: &Value) -> Result<Vec<Manifest>, Ended> {
         let cannot = |why: &str| failed(Cause::InvalidConfiguration, why);
         if cluster["featureGates"]["RootlessControlPlane"] == true {
-            return Err(cannot("a dry run leaves out the users of RootlessControlPlane"));
+            return Err(cannot("a dry run omits the RootlessControlPlane users"));
         }
-        endpoint(self.host).ok_or_else(|| cannot("the API server's manifest does not say its address"))?;
+        endpoint(self.host).ok_or_else(|| cannot("the API server's manifest has no advertise address annotation"))?;
         self.write_config(cluster)?;
         let (before, kubeadm) = (self.folders(), self.next(KUBEADM).await);
         for [phase, part] in [["control-plane", "all"], ["etcd", "local"]] {
@@ -160,7 +160,7 @@ impl Upgrade<'_> {
                 // etcd is external, or not managed by kubeadm.
                 _ if pod == ETCD && now.is_empty() => continue,
                 Some(next) => next,
-                None => return Err(cannot(&format!("kubeadm has written no {}.yaml below {TMP}", pod.name))),
+                None => return Err(cannot(&format!("kubeadm did not write {}.yaml under {TMP}", pod.name))),
             };
             // Never downgrade etcd; kubeadm does not either.
             let is_older = pod == ETCD && version(image(&next, pod)) < version(image(&now, pod));

@@ -59,7 +59,7 @@ fn left(host: &dyn Host, programs: &[&'static str]) -> Vec<PodProcess> {
 async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
     let runs = || !left(host, &[pod.name]).is_empty();
     let signal = |kill| left(host, &[pod.name]).iter().try_for_each(|it| host.end_pod_process(it, kill));
-    let refused = |error| format!("cannot end {}: {error}", pod.name);
+    let refused = |error| format!("cannot stop {}: {error}", pod.name);
     signal(false).map_err(refused)?;
     if pod == API {
         // With --shutdown-delay-duration, it keeps serving while load balancers remove it.
@@ -146,7 +146,8 @@ impl Upgrade<'_> {
             self.host.exists(&pod.manifest()) && self.host.port_in_use(pod.port) && pod.process(self.host).is_none()
         };
         let Some(Pod { name, .. }) = PODS.into_iter().find(is_hidden) else { return Ok(()) };
-        let message = format!("the agent can't see the process of {name}: run it in the machine's PID namespace");
+        let message =
+            format!("the agent can't see the process of {name}: run the agent in the machine's PID namespace");
         Err(failed(Cause::ControlPlaneUnhealthy, message))
     }
 

@@ -72,7 +72,7 @@ async fn execute(host: &Arc<Scripted>, kind: JobKind, target: &Target) -> Result
     match Box::pin(Kubeadm::new(host.clone()).execute(job, &feed)).await {
         Ended::Succeeded(_) => Ok(()),
         Ended::Failed(failure) => Err(failure),
-        Ended::Stopped => panic!("nobody has stopped it"),
+        Ended::Stopped => panic!("the job stopped without being cancelled"),
     }
 }
 
@@ -99,7 +99,7 @@ async fn fetch_installs_nothing_and_pulls_only_needed_images() {
         assert!(calls(&host, &["systemctl", "TERM"]).is_empty());
         host.world().calls.clear();
         execute(&host, FetchPrograms, &target).await.unwrap();
-        assert!(calls(&host, &["apt-get", "PULL"]).is_empty(), "the second time all is there");
+        assert!(calls(&host, &["apt-get", "PULL"]).is_empty(), "the second run downloads nothing");
     }
 }
 
@@ -127,18 +127,18 @@ async fn file_with_wrong_digest_is_never_run_or_imported() {
 async fn fetch_detects_upgrade_blockers_and_suggests_fix() {
     type Spoil = fn(&mut World, &mut Target);
     let cases: [(Spoil, &str); 7] = [
-        (|_, target| target.version = "v1.35.0".to_owned(), "add that of v1.35 on this machine"),
-        (|_, target| target.version = "v1.34.3 --force".to_owned(), "no version such as"),
-        (|_, target| target.patches = "/gone".to_owned(), "/gone, the folder of kubeadm's patches"),
+        (|_, target| target.version = "v1.35.0".to_owned(), "add the v1.35 repository on this machine"),
+        (|_, target| target.version = "v1.34.3 --force".to_owned(), "expected a version such as"),
+        (|_, target| target.patches = "/gone".to_owned(), "patches directory /gone is missing"),
         (|_, target| target.files = vec![mk_file("../a.tar", "")], "needs a plain name"),
         (|_, target| target.files = vec![mk_file("kubeadm", NEW)], "have no kubelet"),
-        (|_, target| target.files = vec![mk_file("kubeadm", OLD), mk_file("kubelet", NEW)], "says v1.33.4"),
+        (|_, target| target.files = vec![mk_file("kubeadm", OLD), mk_file("kubelet", NEW)], "reports v1.33.4"),
         (
             |world, _| {
                 world.write("/etc/default/kubelet", "# --gone\nKUBELET_EXTRA_ARGS=\"--v 2 --gone=1\"");
                 world.refusal = Some(("--gone", "failed to parse kubelet flag: unknown flag: --gone"));
             },
-            "does not know --gone: take it out of /etc/default/kubelet",
+            "does not support --gone: remove it from /etc/default/kubelet",
         ),
     ];
     for (spoil, words) in cases {
@@ -193,7 +193,7 @@ async fn failed_precondition_prevents_any_restart() {
         (UpgradeControlPlane, silent, "etcd on n3 does not answer"),
         (UpgradeKubelet, silent, "etcd on n3 does not answer"),
         (UpgradeControlPlane, |world, _| world.refusal = Some(("phase preflight", "error: skew")), "kubeadm refuses"),
-        (UpgradeControlPlane, |_, target| target.first = false, "the first control plane has to end first"),
+        (UpgradeControlPlane, |_, target| target.first = false, "the first control plane must finish upgrading first"),
     ];
     for (kind, spoil, words) in cases {
         let (host, mut target) = mk_machine(true);
@@ -262,7 +262,7 @@ async fn new_etcd_manifest_is_reapplied_if_rollback_fails() {
     let (host, target) = mk_machine(true);
     host.world().broken = "r/etcd".to_owned();
     let failure = execute(&host, UpgradeControlPlane, &target).await.unwrap_err();
-    assert!(failure.message.contains("but for etcd's, and the control plane is still not"), "{failure:?}");
+    assert!(failure.message.contains("except etcd's, and the control plane is still not"), "{failure:?}");
     assert_eq!(host.world().file(&ETCD.manifest()), mk_manifest("etcd", NEW));
 }
 
@@ -273,7 +273,7 @@ async fn broken_kubelet_is_rolled_back_and_retry_succeeds() {
         execute(&host, UpgradeControlPlane, &target).await.unwrap();
         host.world().broken = broken;
         let failure = execute(&host, UpgradeKubelet, &target).await.unwrap_err();
-        assert!(failure.message.starts_with("the kubelet of before runs again"), "{failure:?}");
+        assert!(failure.message.starts_with("the previous kubelet is running again"), "{failure:?}");
         assert_eq!(host.world().kubelet.as_deref(), Some(OLD));
         assert_eq!(host.world().running.len(), 4);
         host.world().broken.clear();
@@ -293,7 +293,7 @@ async fn die_when(kind: JobKind, broken: &str, is_so: fn(&World) -> bool) -> (Ar
             return (host, target);
         }
     }
-    panic!("the machine is never so");
+    panic!("no crash point satisfies the condition");
 }
 
 #[tokio::test(start_paused = true)]
@@ -336,7 +336,7 @@ async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) ->
             let mut world = host.world();
             assert!(power_cut || world.kubelet.is_some(), "{dies_in:?} {life}: the kubelet stays stopped");
             world.start_kubelet();
-            assert_eq!(world.running.len(), 4, "{dies_in:?} {life}: it has to run before any server answers");
+            assert_eq!(world.running.len(), 4, "{dies_in:?} {life}: the control plane must recover without a server");
         }
         execute(&host, kind, &target).await.unwrap_or_else(|failure| panic!("{dies_in:?} {life}: {failure:?}"));
     }

@@ -111,14 +111,14 @@ impl World {
 
     fn check_wanted(&self, key: &Key) {
         let trace = self.trace.join("\n");
-        assert!(!self.held, "begun while held\n{trace}");
+        assert!(!self.held, "job started while on hold\n{trace}");
         let ended = self.disk.entries.get(key).is_some_and(|entry| entry.state.is_terminal());
-        assert!(!ended, "begun although it has ended\n{trace}");
+        assert!(!ended, "finished job started again\n{trace}");
     }
 
     fn begin(&mut self, key: Key, kind: JobKind, mode: Mode, saved: bool) {
         let trace = self.trace.join("\n");
-        assert!(saved, "run before it was written down\n{trace}");
+        assert!(saved, "job ran before it was journalled\n{trace}");
         assert!(matches!(self.disk.entries[&key].state, State::Started { .. }), "{trace}");
         if kind.only_looks() {
             assert_eq!(self.watching.replace(key), None, "two watches\n{trace}");
@@ -127,8 +127,8 @@ impl World {
         assert_eq!(self.running, None, "two calls at once\n{trace}");
         // On a machine that has joined, the executor refuses a join before it changes anything.
         if mode == Mode::Fresh && !self.disk.joined {
-            assert!(!self.begun.contains(&key), "made again without looking\n{trace}");
-            assert!(!self.done.contains(&key), "made twice\n{trace}");
+            assert!(!self.begun.contains(&key), "job ran again without a probe\n{trace}");
+            assert!(!self.done.contains(&key), "job ran twice\n{trace}");
         }
         self.resetting = mode == Mode::GiveUp;
         self.begun.insert(key.clone());

@@ -77,7 +77,7 @@ impl Pki {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "certificates are judged by the clock of the machine")]
+#[expect(clippy::disallowed_methods, reason = "certificates are validated against the system clock")]
 fn now() -> SystemTime {
     SystemTime::now()
 }

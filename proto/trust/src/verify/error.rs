@@ -18,10 +18,10 @@ use crate::x509::{self, NotACertificate};
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
     /// The peer presented no certificate.
-    #[error("the peer showed no certificate")]
+    #[error("the peer presented no certificate")]
     NoCertificate,
     /// The chain exceeds the maximum length.
-    #[error("the peer showed {count} certificates, more than the {max} that are allowed")]
+    #[error("the peer presented {count} certificates, more than the {max} that are allowed")]
     ChainTooLong {
         /// The number of certificates presented.
         count: usize,
@@ -33,8 +33,7 @@ pub enum VerifyError {
     Unreadable(#[from] NotACertificate),
     /// No self-signed certificate in the chain has the pinned key.
     #[error(
-        "the pin does not match: wanted {wanted}, the server showed {}; \
-         {}",
+        "the pin does not match: wanted {wanted}, the server presented {}; {}",
         list(.seen),
         mismatch(.seen)
     )]
@@ -53,7 +52,7 @@ pub enum VerifyError {
         wanted: Pin,
     },
     /// Several self-signed certificates have the pinned key.
-    #[error("{count} self-signed certificates with the pinned key were shown, exactly one is allowed")]
+    #[error("{count} self-signed certificates with the pinned key were presented; exactly one is allowed")]
     PinAmbiguous {
         /// The number of self-signed certificates with the pinned key.
         count: usize,
@@ -63,7 +62,7 @@ pub enum VerifyError {
     AnchorNotCa,
     /// The leaf, an intermediate or the anchor has expired.
     #[error(
-        "the certificate was valid until {}, and this machine's clock says {}: have it renewed, or set the clock",
+        "the certificate was valid until {}, and this machine's clock says {}: renew it, or set the clock",
         x509::date(*not_after_s),
         x509::date(*now_s)
     )]
@@ -75,7 +74,7 @@ pub enum VerifyError {
     },
     /// The leaf, an intermediate or the anchor is not valid yet.
     #[error(
-        "this machine's clock says {}, but the certificate was made after {}: set the clock",
+        "this machine's clock says {}, but the certificate is not valid before {}: set the clock",
         x509::date(*now_s),
         x509::date(*not_before_s)
     )]
@@ -92,7 +91,7 @@ pub enum VerifyError {
         wanted: &'static str,
     },
     /// The leaf does not chain to the anchor.
-    #[error("the certificate does not lead up to the {anchor}: {cause}")]
+    #[error("the certificate does not chain to the {anchor}: {cause}")]
     Chain {
         /// The name of the expected anchor.
         anchor: &'static str,
@@ -101,7 +100,7 @@ pub enum VerifyError {
     },
     /// The path does not have exactly one intermediate between the leaf and the root.
     #[error(
-        "the certificate must be issued by one intermediate under the fleet root, here are {intermediates} between them"
+        "the certificate must be issued by one intermediate under the fleet root, but the chain has {intermediates}"
     )]
     Depth {
         /// The number of certificates between the leaf and the root.
@@ -126,7 +125,7 @@ pub enum VerifyError {
     #[error("the certificate carries no identity: {0}")]
     Identity(#[from] SpiffeError),
     /// The certificate has the wrong role.
-    #[error("the certificate is that of a {seen}, a {wanted} is needed here")]
+    #[error("the certificate has role {seen}, expected {wanted}")]
     WrongRole {
         /// The required role.
         wanted: Role,
@@ -134,7 +133,7 @@ pub enum VerifyError {
         seen: Role,
     },
     /// The certificate belongs to another fleet.
-    #[error("the certificate belongs to fleet {seen}, this is {wanted}")]
+    #[error("the certificate belongs to fleet {seen}, expected {wanted}")]
     WrongFleet {
         /// The expected fleet ID.
         wanted: String,
@@ -142,7 +141,7 @@ pub enum VerifyError {
         seen: String,
     },
     /// The responding server is not the one that was dialled.
-    #[error("server {wanted} was called, server {seen} answered")]
+    #[error("expected server {wanted}, but server {seen} answered")]
     WrongServer {
         /// The expected server ID.
         wanted: String,
@@ -153,10 +152,10 @@ pub enum VerifyError {
     #[error("the server is a learner: only voters serve agents and users")]
     NotAVoter,
     /// The signature does not match the accompanying certificate.
-    #[error("the signature is not the one of the server that is named")]
+    #[error("the signature does not match the server's certificate")]
     Signature,
     /// No trust anchor is configured.
-    #[error("a listener needs at least one intermediate to anchor on")]
+    #[error("a listener needs at least one intermediate CA as a trust anchor")]
     NoAnchor,
 }
 
@@ -170,10 +169,10 @@ fn list(pins: &[Pin]) -> String {
 /// Returns a hint for a pin mismatch. Every Muster server presents its fleet's root.
 fn mismatch(seen: &[Pin]) -> &'static str {
     if seen.is_empty() {
-        return "this is no Muster server. Check the port, and let proxies and load balancers pass TLS through";
+        return "this is not a Muster server. Check the port, and let proxies and load balancers pass TLS through";
     }
-    "either this is another fleet's server, or the pin is old: compare it with `muster pin` on a server. If it is right, \
-     another program answers there, or a proxy that ends TLS"
+    "either this is another fleet's server, or the pin is old: compare it with `muster pin` on a server. If the \
+     pin is correct, the peer is another service, or a proxy that terminates TLS"
 }
 
 impl fmt::Debug for VerifyError {

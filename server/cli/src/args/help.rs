@@ -12,8 +12,8 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["demo", "serve"]),
     ("Clusters", &["cluster", "kubeconfig", "etcd", "permit"]),
     ("Machines", &["node", "token", "snippet", "join-command", "job"]),
-    ("Look", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
-    ("Find faults", &["doctor", "support"]),
+    ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
+    ("Troubleshoot", &["doctor", "support"]),
     ("Servers", &["server", "backup", "restore", "storage"]),
     ("Access", &["operator", "context", "audit", "seal", "authority"]),
     ("Other", &["pin", "completion", "manual", "version", "help"]),
@@ -133,7 +133,7 @@ mod tests {
             assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, token"), "{short}");
         }
         let long = help("muster --help");
-        assert!(long.contains("\nFind faults:\n  doctor   What is wrong"), "{long}");
+        assert!(long.contains("\nTroubleshoot:\n  doctor   Diagnose problems"), "{long}");
     }
 
     #[test]
@@ -143,6 +143,6 @@ mod tests {
             assert!(!help.contains("--no-color") && help.contains("muster help options"), "{help}");
         }
         assert!(options().contains("--no-color") && options().contains("--timeout"), "{}", options());
-        assert!(help("muster serve -h").contains("--config"), "its own option of that name stays");
+        assert!(help("muster serve -h").contains("--config"), "the command's own --config stays visible");
     }
 }

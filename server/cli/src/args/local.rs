@@ -206,7 +206,7 @@ fn shell(text: &str) -> Result<Shell, String> {
         "bash" => Ok(Shell::Bash),
         "zsh" => Ok(Shell::Zsh),
         "fish" => Ok(Shell::Fish),
-        _ => Err("one of bash, zsh, fish".to_owned()),
+        _ => Err("expected one of bash, zsh, fish".to_owned()),
     }
 }
 

@@ -183,5 +183,5 @@ pub struct RemoveNodeArgs {
 
 fn network(text: &str) -> Result<IpNet, &'static str> {
     let network = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
-    network.ok_or("give an IP address, or a network such as 192.0.2.0/24 or 2001:db8::/64")
+    network.ok_or("expected an IP address, or a network such as 192.0.2.0/24 or 2001:db8::/64")
 }

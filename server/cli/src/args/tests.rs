@@ -143,7 +143,7 @@ fn get_accepts_singular_and_plural_kinds() {
     assert!(!query.matches(&labels(&[("rack", "r2"), ("disk", "")])));
     assert!(!query.matches(&labels(&[("rack", "r1")])));
     check_refused("get machines", "possible values");
-    check_refused("get nodes -l =x", "labels are like");
+    check_refused("get nodes -l =x", "expected a label selector");
 }
 
 #[test]
@@ -155,10 +155,10 @@ fn wait_parses_subject_and_condition() {
     let Command::Wait(args) = cli.command else { panic!() };
     assert_eq!(args.condition, Condition::Ready { control_planes: Some(3), workers: Some(40) });
     for condition in ["", "phase", "phase=", "phase=Ready,workers=1", "workers=x", "workers=1,workers=2", "pods=3"] {
-        check_refused(&format!("wait cluster/prod --for={condition}"), "a condition is");
+        check_refused(&format!("wait cluster/prod --for={condition}"), "expected condition=TYPE");
     }
     check_refused("wait prod --for workers=1", "node/ID or cluster/NAME");
-    check_refused("wait pool/prod --for workers=1", "neither node nor cluster");
+    check_refused("wait pool/prod --for workers=1", "expected node or cluster");
     check_refused("wait node/ --for phase=Ready", "needs an id");
 }
 

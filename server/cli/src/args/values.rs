@@ -12,8 +12,8 @@ const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 /// Parses a duration in kubectl and kubeadm syntax: `30s`, `5m`, `1h30m`, `7d`, `500ms`.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     match humantime::parse_duration(text) {
-        Ok(Duration::ZERO) | Err(_) => Err("a duration is like 30s, 5m, 1h30m or 7d".to_owned()),
-        Ok(duration) if duration > DURATION_MAX => Err("longer than ten years".to_owned()),
+        Ok(Duration::ZERO) | Err(_) => Err("expected a duration such as 30s, 5m, 1h30m or 7d".to_owned()),
+        Ok(duration) if duration > DURATION_MAX => Err("the duration exceeds 10 years".to_owned()),
         Ok(duration) => Ok(duration),
     }
 }
@@ -34,7 +34,9 @@ impl Since {
         let in_utc = || Some(text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
         match text.parse().ok().or_else(in_utc) {
             Some(at) => Ok(Self::At(at)),
-            None => duration(text).map(Self::Ago).map_err(|why| format!("{why}; a date is like 2026-12-01")),
+            None => duration(text)
+                .map(Self::Ago)
+                .map_err(|why| format!("{why}; a date such as 2026-12-01 is also accepted")),
         }
     }
 
@@ -56,7 +58,7 @@ pub(super) fn names(text: &str) -> Result<String, String> {
 /// Parses a server ID, written as `3` or `server/3`.
 pub(super) fn server(text: &str) -> Result<u64, String> {
     let id = text.strip_prefix("server/").unwrap_or(text).parse().ok().filter(|id| *id != 0);
-    id.ok_or_else(|| "a server's id is a number, as `muster server list` shows it".to_owned())
+    id.ok_or_else(|| "expected a numeric server id, as shown by `muster server list`".to_owned())
 }
 
 /// The resource that a command refers to: `node/ID` or `cluster/NAME`.
@@ -70,19 +72,19 @@ pub enum Subject {
 
 impl Subject {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let (kind, id) = text.split_once('/').ok_or("write node/ID or cluster/NAME")?;
+        let (kind, id) = text.split_once('/').ok_or("expected node/ID or cluster/NAME")?;
         Self::of(kind, id)
     }
 
     /// Creates a subject from a kind (singular or plural) and an ID.
     pub fn of(kind: &str, id: &str) -> Result<Self, String> {
         if id.is_empty() {
-            return Err(format!("{kind} needs an id: write node/ID or cluster/NAME"));
+            return Err(format!("{kind} needs an id: use node/ID or cluster/NAME"));
         }
         match kind {
             "node" | "nodes" => Ok(Subject::Node(id.to_owned())),
             "cluster" | "clusters" => Ok(Subject::Cluster(id.to_owned())),
-            _ => Err(format!("{kind:?} is neither node nor cluster")),
+            _ => Err(format!("unknown kind {kind:?}: expected node or cluster")),
         }
     }
 }
@@ -109,8 +111,8 @@ pub enum Condition {
 impl Condition {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || {
-            "a condition is condition=TYPE, or phase=Ready (node), or ready, control-planes=3,workers=40 or \
-             version=v1.34.3 (cluster)"
+            "expected condition=TYPE, phase=Ready (node), or ready, control-planes=3,workers=40 or version=v1.34.3 \
+             (cluster)"
                 .to_owned()
         };
         if text == "ready" {
@@ -183,7 +185,7 @@ impl LabelTerm {
             LabelTerm::Has(text.to_owned())
         };
         let (LabelTerm::Is(key, _) | LabelTerm::IsNot(key, _) | LabelTerm::Has(key)) = &term;
-        if key.is_empty() { Err("labels are like rack=r1,zone!=b,disk".to_owned()) } else { Ok(term) }
+        if key.is_empty() { Err("expected a label selector such as rack=r1,zone!=b,disk".to_owned()) } else { Ok(term) }
     }
 }
 

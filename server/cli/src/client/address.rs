@@ -15,7 +15,7 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
     let wrong = |why: &str| {
         Failure::new(
             Exit::Invalid,
-            format!("{text:?} is no server: {why}; write it like https://192.0.2.1:{OPERATOR_PORT}"),
+            format!("invalid server address {text:?}: {why}; use the form https://192.0.2.1:{OPERATOR_PORT}"),
         )
     };
     let text = text.trim();
@@ -25,14 +25,14 @@ pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
         None => text,
     };
     if rest.is_empty() || rest.contains(['/', '?', '#', '@']) {
-        return Err(wrong("it has more or less than host and port"));
+        return Err(wrong("expected only a host and an optional port"));
     }
     // Colons inside brackets belong to an IPv6 address, not to the port.
     let has_port = rest.rfind(':').is_some_and(|colon| !rest[colon..].contains(']'));
     let authority = if has_port { rest.to_owned() } else { format!("{rest}:{OPERATOR_PORT}") };
-    let uri: Uri = format!("https://{authority}/").parse().map_err(|_| wrong("it cannot be read"))?;
+    let uri: Uri = format!("https://{authority}/").parse().map_err(|_| wrong("not a valid URL"))?;
     if uri.host().is_none_or(str::is_empty) || uri.port_u16().is_none() {
-        return Err(wrong("host or port cannot be read"));
+        return Err(wrong("invalid host or port"));
     }
     Ok(uri)
 }

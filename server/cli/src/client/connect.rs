@@ -77,13 +77,13 @@ pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
     let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("ca_hash of the context: {error}")))?;
     let unreadable = |what: &str, path: &Path, error: pem::Error| {
         let path = path.display();
-        let failure = invalid(format!("cannot read the operator's {what}: {path}: {error}"));
+        let failure = invalid(format!("cannot read the client {what}: {path}: {error}"));
         match error {
             pem::Error::Io(error) if error.kind() == ErrorKind::PermissionDenied => {
-                failure.with_next(format!("type this as the user to whom the file belongs: ls -l {path}"))
+                failure.with_next(format!("run the command as the file's owner: ls -l {path}"))
             }
             pem::Error::Io(error) if error.kind() == ErrorKind::NotFound => {
-                failure.with_next("copy it from where the file of contexts came from")
+                failure.with_next("copy it from the machine that the contexts file came from")
             }
             _ => failure,
         }

@@ -71,7 +71,7 @@ impl Session {
             _ => {
                 let names: Vec<String> = clusters.iter().map(|cluster| plain(&name_of(cluster))).collect();
                 Err(Failure::new(Exit::Usage, format!("there are several clusters: {}", names.join(", ")))
-                    .with_next("say which with --cluster"))
+                    .with_next("select one with --cluster"))
             }
         }
     }
@@ -96,7 +96,7 @@ impl Session {
     pub(crate) async fn server_named(&self, text: &str) -> Result<Server, Failure> {
         match text.strip_prefix("server/").unwrap_or(text).parse() {
             Ok(id) => self.a_server(id).await,
-            Err(_) => Err(Failure::new(Exit::Usage, format!("{text:?} is no server: they have numbers"))
+            Err(_) => Err(Failure::new(Exit::Usage, format!("invalid server id {text:?}: expected a number"))
                 .with_next("muster server list")),
         }
     }
@@ -154,7 +154,7 @@ fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) ->
             // Tokens have no names, so ID prefixes of any length are accepted.
             let is_short =
                 kind != "token" && (1..8).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit());
-            let hint = if is_short { "; a prefix of an id needs 8 characters" } else { "" };
+            let hint = if is_short { "; an id prefix needs at least 8 characters" } else { "" };
             Err(Failure::new(Exit::Conflict, format!("no {kind} {text:?}{hint}"))
                 .with_next(format!("muster get {kind}s")))
         }
@@ -167,9 +167,9 @@ fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) ->
             let ids: Vec<String> = ids.collect();
             Err(Failure::new(
                 Exit::Conflict,
-                format!("{text:?} is not one {kind} but {}: {}", ids.len(), ids.join(", ")),
+                format!("{kind} {text:?} is ambiguous, {} matches: {}", ids.len(), ids.join(", ")),
             )
-            .with_next("write more of the id"))
+            .with_next("use a longer id prefix"))
         }
     }
 }
@@ -188,7 +188,7 @@ mod tests {
         let failure = find("7f", &[]).unwrap_err();
         assert_eq!(
             (failure.exit, failure.message.as_str()),
-            (Exit::Conflict, "no node \"7f\"; a prefix of an id needs 8 characters")
+            (Exit::Conflict, "no node \"7f\"; an id prefix needs at least 8 characters")
         );
     }
 
@@ -201,7 +201,7 @@ mod tests {
     fn ambiguous_prefix_lists_candidates() {
         let failure = find("7f", &[("7f3c", "n1"), ("7f3d", "")]).unwrap_err();
         assert_eq!(failure.exit, Exit::Conflict);
-        assert_eq!(failure.message, "\"7f\" is not one node but 2: 7f3c (n1), 7f3d");
+        assert_eq!(failure.message, "node \"7f\" is ambiguous, 2 matches: 7f3c (n1), 7f3d");
     }
 
     #[test]

@@ -104,9 +104,9 @@ pub(crate) async fn without_end<T>(
 ) -> Result<T, Failure> {
     match next(Patience::Short).await {
         Err(failure) if failure.exit == Exit::Unreachable => {
-            console.say(&format!("{}; what is shown may be out of date. Trying again", failure.message));
+            console.say(&format!("{}; the output may be out of date. Retrying", failure.message));
             let answer = next(Patience::Endless).await?;
-            console.say("a server answers again");
+            console.say("reconnected to a server");
             Ok(answer)
         }
         other => other,

@@ -16,7 +16,7 @@ const WITHIN: Duration = Duration::from_secs(3);
 const PAGE_MAX: u64 = 8 << 20;
 
 /// Error message for an HTTP request that times out after connecting.
-const STALLED: &str = "connected, but nothing comes: the program there hangs, or large packets are dropped (MTU)";
+const STALLED: &str = "connected, but no response: the server process hangs, or large packets are dropped (MTU)";
 
 /// The outcome of a TCP connection attempt.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,9 +36,9 @@ pub(crate) enum Connection {
 impl fmt::Display for Connection {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Accepted => out.write_str("it answers"),
-            Self::Refused => out.write_str("its host answers, and nothing listens there"),
-            Self::NoAnswer => out.write_str("the host is down, or something between drops the connection"),
+            Self::Accepted => out.write_str("the port is open"),
+            Self::Refused => out.write_str("the host is up, but nothing listens on the port"),
+            Self::NoAnswer => out.write_str("the host is down, or a firewall drops the connection"),
             Self::NoRoute(why) => out.write_str(why),
             Self::NoAddress(why) => write!(out, "its name does not resolve ({why})"),
         }
@@ -91,7 +91,7 @@ pub(crate) async fn page(host: &str, port: u16, path: &str, bytes_max: u64) -> s
     });
     let answer = asked.await.map_err(|_| std::io::Error::new(ErrorKind::TimedOut, STALLED))??;
     let body = answer.split_once("\r\n\r\n").filter(|(head, _)| head.starts_with("HTTP/1."));
-    body.map(|(_, body)| body.to_owned()).ok_or_else(|| std::io::Error::other("it speaks no HTTP"))
+    body.map(|(_, body)| body.to_owned()).ok_or_else(|| std::io::Error::other("the response is not HTTP"))
 }
 
 /// Fetches `/readyz?verbose` and `/metrics` from a server's HTTP listener.

@@ -30,14 +30,16 @@ pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Fa
         return Ok(());
     }
     let name = peer.spiffe.id();
-    let why = format!("this operator's certificate has run out on {end} (this machine's clock says {now:.0})");
+    let why = format!("the client certificate expired on {end} (local time is {now:.0})");
     if name.starts_with("server-") {
-        let next = "set this machine's clock if it is wrong; its server makes another certificate when it starts: systemctl restart muster";
+        let next = "correct this machine's clock if it is wrong; the local server issues a new certificate on startup: \
+             systemctl restart muster";
         return Err(Failure::new(Exit::NotAllowed, why).with_next(next));
     }
     Err(Failure::new(Exit::NotAllowed, why).with_next(format!(
-        "an administrator, or somebody on a server's own host, adds you anew: muster operator revoke {name}, then muster operator add {name} --role \
-         ROLE --to FOLDER; then, here: muster context add NAME FOLDER --replace"
+        "have an administrator, or someone on a server host, recreate your user: muster operator revoke {name}, \
+         then muster operator add {name} --role ROLE --to FOLDER; then, here: muster context add NAME FOLDER \
+         --replace"
     )))
 }
 
@@ -59,8 +61,8 @@ pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut
         return;
     }
     match renew(context, session).await {
-        Ok(_) => console.say(&format!("this operator's certificate was renewed: {}", context.certificate.display())),
-        Err(failure) => console.warn(&format!("this operator's certificate could not be renewed: {}", failure.message)),
+        Ok(_) => console.say(&format!("renewed the client certificate: {}", context.certificate.display())),
+        Err(failure) => console.warn(&format!("could not renew the client certificate: {}", failure.message)),
     }
 }
 
@@ -79,7 +81,7 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
     if after.spiffe != before.spiffe || after.spki_fingerprint != before.spki_fingerprint {
         return Err(Failure::new(
             Exit::Failed,
-            "the server certified somebody else; the certificate was left as it is",
+            "the server issued a certificate for another identity or key; the current certificate was kept",
         ));
     }
     files::replace(&context.certificate, 0o644, certificates_to_pem(&chain).as_bytes())
@@ -145,8 +147,12 @@ mod tests {
         let after = |ms: u64| Timestamp::from_millisecond(i64::try_from(NOW_MS + ms).unwrap()).unwrap();
         assert_eq!(refuse_run_out(&context, after(OPERATOR_LIFETIME_MS - 1000)), Ok(()));
         let refused = refuse_run_out(&context, after(OPERATOR_LIFETIME_MS + 1000)).unwrap_err();
-        assert!(refused.message.contains("has run out on 2028-01-15T08:00:00Z"), "{refused:?}");
+        assert!(refused.message.contains("expired on 2028-01-15T08:00:00Z"), "{refused:?}");
         assert!(refused.next.as_ref().unwrap().contains("muster operator add o "), "{refused:?}");
-        assert_eq!(refuse_run_out(&of(Path::new("/absent")), after(0)), Ok(()), "that is said by whoever reads it");
+        assert_eq!(
+            refuse_run_out(&of(Path::new("/absent")), after(0)),
+            Ok(()),
+            "an unreadable certificate is reported later"
+        );
     }
 }

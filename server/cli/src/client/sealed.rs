@@ -17,7 +17,7 @@ const REASON_MAX: usize = 300;
 /// The reason reported by a sealed server. It is unauthenticated and is fetched without sending
 /// credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the server is sealed: {0} (said without TLS: anybody at that address could say it)")]
+#[error("the server is sealed: {0} (unauthenticated: reported without TLS)")]
 pub(super) struct Sealed(pub(super) String);
 
 /// Fetches the reason why a server is sealed. Returns `None` if the endpoint is not a sealed

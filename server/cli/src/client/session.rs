@@ -203,7 +203,7 @@ impl Session {
             })
         })
         .await?;
-        Ok(answer.take().expect("a call that succeeds has put its answer aside"))
+        Ok(answer.take().expect("a successful call stores its response"))
     }
 
     async fn call_each<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), Failure> {
@@ -218,7 +218,7 @@ impl Session {
             match self.attempt(call).await {
                 Ok(()) => {
                     if let Some(Failure { message, .. }) = not_trusted {
-                        self.warn_once(&self.has_said_not_trusted, &format!("warning: passed over {message}"));
+                        self.warn_once(&self.has_said_not_trusted, &format!("warning: skipped {message}"));
                     }
                     return Ok(());
                 }
@@ -238,7 +238,7 @@ impl Session {
             // The trust error must not hide that the other servers are down.
             Some(first) => {
                 let others = unreachable(failures).message;
-                Failure { message: format!("{}\nThe others do not serve either: {others}", first.message), ..first }
+                Failure { message: format!("{}\nThe other servers also failed: {others}", first.message), ..first }
             }
             None => unreachable(failures),
         }))
@@ -283,16 +283,19 @@ impl Session {
             Err(_) => Err(NoAnswer::Silent(
                 Failure::new(
                     Exit::Failed,
-                    format!("{} did not answer within {within:.1?}; whether it acted is not known", self.server()),
+                    format!(
+                        "{} did not answer within {within:.1?}; the request may or may not have been applied",
+                        self.server()
+                    ),
                 )
-                .with_next("look before you repeat a change: muster status"),
+                .with_next("check the state before repeating a change: muster status"),
             )),
         }
     }
 
     async fn channel(&self, within: Duration) -> Result<Channel, Failure> {
         let Some(server) = self.servers.get(self.current.get()) else {
-            return Err(Failure::new(Exit::Invalid, "the context names no server"));
+            return Err(Failure::new(Exit::Invalid, "the context lists no servers"));
         };
         let connecting = async {
             match &self.tls {
@@ -334,15 +337,15 @@ async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
 
 /// Combines the failures of all servers into one.
 fn unreachable(mut failures: Vec<Failure>) -> Failure {
-    let next = "check that `muster serve` runs there, that a majority of servers is up, and that no firewall is between. Another \
-                voter of the fleet is called with --server https://HOST:9445, or by `muster` on its own host";
+    let next = "check that `muster serve` is running there, that a quorum of servers is up, and that no firewall blocks \
+         the port. To use another voter, pass --server https://HOST:9445 or run `muster` on its host";
     let failure = if failures.len() == 1 {
         failures.remove(0)
     } else {
         let all: Vec<String> = failures.iter().map(|failure| format!("  {}", failure.message)).collect();
         let sealed = failures.iter().any(|failure| failure.exit == Exit::Sealed);
         let exit = if sealed { Exit::Sealed } else { Exit::Unreachable };
-        Failure::new(exit, format!("no server can be used:\n{}", all.join("\n")))
+        Failure::new(exit, format!("no server is available:\n{}", all.join("\n")))
     };
     match failure.exit {
         // A sealed server only needs its key, so the usual advice does not apply.

@@ -41,7 +41,7 @@ impl AdminService for Fake {
     async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Status> {
         let status = self.asked()?.status.clone();
         if request.get_ref().confirmed && status.stale {
-            return Err(Refusal::unavailable("no majority confirmed in time that this server leads"));
+            return Err(Refusal::unavailable("timed out waiting for a quorum to confirm the leader"));
         }
         Ok(Response::new(status))
     }
@@ -142,7 +142,7 @@ impl AdminService for Fake {
     }
 
     async fn remove_waiting(&self, _: Request<RemoveWaitingRequest>) -> RpcResult<RemoveWaitingResponse> {
-        Err(tonic::Status::unimplemented("tried with a real server"))
+        Err(tonic::Status::unimplemented("tested against a real server"))
     }
 
     async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
@@ -205,35 +205,35 @@ impl AdminService for Fake {
     }
 
     async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn plan_upgrade(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Items<UpgradePlan>> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn upgrade_cluster(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn steer_maintenance(&self, _: Request<SteerMaintenanceRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn maintain_nodes(&self, _: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn order_job(&self, _: Request<OrderJobRequest>) -> RpcResult<Job> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn list_jobs(&self, _: Request<ListJobsRequest>) -> RpcResult<JobList> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn cancel_job(&self, _: Request<CancelJobRequest>) -> RpcResult<Job> {
-        Err(Refusal::unimplemented("tried with a real server"))
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 
     async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
@@ -377,7 +377,7 @@ impl AdminService for Fake {
     }
 
     async fn take_etcd_snapshot(&self, _: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshot>> {
-        Err(Refusal::unimplemented("scenarios take snapshots"))
+        Err(Refusal::unimplemented("covered by scenario tests"))
     }
 
     async fn export_etcd_snapshot(&self, _: Request<ExportEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshotPart>> {

@@ -22,7 +22,7 @@ use crate::exit::{Exit, Failure};
 /// Buffer size in bytes between a TLS connection and the service behind it.
 const PIPE: usize = 64 << 10;
 
-#[expect(clippy::disallowed_methods, reason = "the handshakes under test look at the real clock")]
+#[expect(clippy::disallowed_methods, reason = "the handshakes under test use the real clock")]
 fn now_ms() -> u64 {
     jiff::Timestamp::now().as_millisecond().try_into().unwrap()
 }
@@ -115,7 +115,7 @@ async fn server_of_other_fleet_is_untrusted_and_pin_is_reported() {
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains(&other.anchors().unwrap().pin().to_string()), "{failure}");
     let next = failure.next.unwrap();
-    assert!(next.contains("ca_hash") && next.contains("were exchanged"), "{next}");
+    assert!(next.contains("ca_hash") && next.contains("were rotated"), "{next}");
 }
 
 #[tokio::test]
@@ -238,5 +238,5 @@ fn invalid_context_is_rejected_before_connecting() {
     std::fs::write(&path, good).unwrap();
     let other = mk_fleet("f2").issue(&LeafTerms::operator("alice"), now_ms()).unwrap();
     std::fs::write(folder.path().join("alice.key"), mk_pem("PRIVATE KEY", other.key.expose())).unwrap();
-    assert!(open().err().unwrap().message.contains("do not fit"));
+    assert!(open().err().unwrap().message.contains("do not match"));
 }

@@ -46,8 +46,8 @@ impl ResponseMetadata {
             age => format!("{} ago", span(age / 1000)),
         };
         Some(format!(
-            "as of {age}: no majority of the servers answers, so this may lie in the past, and nothing can be changed. \
-             Next: muster server list --stale"
+            "as of {age}: no quorum of servers is reachable, so this data may be stale and changes are not \
+             possible. Next: muster server list --stale"
         ))
     }
 }
@@ -75,7 +75,7 @@ mod tests {
     fn stale_response_warns_and_omits_server_list() {
         let old = told(&[(SERVERS_KEY, "https://a:9445"), (UNCONFIRMED_KEY, "70123")]);
         assert!(old.servers.is_empty());
-        assert!(old.warning().unwrap().starts_with("as of 70s ago: no majority"), "{:?}", old.warning());
+        assert!(old.warning().unwrap().starts_with("as of 70s ago: no quorum"), "{:?}", old.warning());
         let never = told(&[(UNCONFIRMED_KEY, &u64::MAX.to_string())]);
         assert!(never.warning().unwrap().starts_with("as of its last start"), "{:?}", never.warning());
     }

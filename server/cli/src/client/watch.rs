@@ -117,9 +117,9 @@ impl Watch {
                 return Ok(message);
             }
             Ok(Err(status)) if status.code() != Code::ResourceExhausted => return Err(broken(&status)),
-            Ok(Err(_)) => "has cut off this reader, which was too slow",
-            Ok(Ok(None)) => "has ended the watch",
-            Err(_) => "does not answer any more",
+            Ok(Err(_)) => "closed the watch because the client read too slowly",
+            Ok(Ok(None)) => "closed the watch",
+            Err(_) => "stopped responding",
         };
         Err(Failure::new(Exit::Unreachable, format!("{} {why}", self.server)))
     }

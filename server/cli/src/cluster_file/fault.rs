@@ -54,12 +54,12 @@ fn of_yaml(error: &Error) -> String {
             }
         }
         Error::SerdeUnknownVariant { variant, expected, .. } => {
-            format!("{variant:?} is not possible here; it is one of {}", expected.join(", "))
+            format!("{variant:?} is not a valid value; expected one of {}", expected.join(", "))
         }
         Error::SerdeMissingField { field, .. } => format!("{field:?} is missing"),
-        Error::DuplicateMappingKey { key: Some(key), .. } => format!("{key:?} is written twice"),
-        Error::MultipleDocuments { .. } => "there is more than one document; a cluster file has one".to_owned(),
-        Error::Eof { .. } => "the file is empty, or ends too early".to_owned(),
+        Error::DuplicateMappingKey { key: Some(key), .. } => format!("duplicate key {key:?}"),
+        Error::MultipleDocuments { .. } => "a cluster file must contain exactly one YAML document".to_owned(),
+        Error::Eof { .. } => "the file is empty or truncated".to_owned(),
         other => without_position(&other.render_with_formatter(&serde_saphyr::UserMessageFormatter)),
     };
     message.lines().map(plain).collect::<Vec<_>>().join(" ")

@@ -68,18 +68,18 @@ fn kubeadm_file_error_suggests_import_command() {
 /// other files there are valid.
 const REFUSED: &[(&str, &str)] = &[
     ("01-repeated-extra-args-old", "\"service-account-issuer\" is given more than once"),
-    ("03-pod-subnet-against-node-mask-a", "10.244.7.0/25 is smaller than one node's part of it"),
-    ("03-pod-subnet-against-node-mask-b", "fd00:10:244::/80 is smaller than one node's part of it"),
+    ("03-pod-subnet-against-node-mask-a", "10.244.7.0/25 is smaller than one node CIDR"),
+    ("03-pod-subnet-against-node-mask-b", "fd00:10:244::/80 is smaller than one node CIDR"),
     ("03-pod-subnet-against-node-mask-c", "fd00:10::/40 is too large"),
-    ("04-dual-stack-b", "more than one subnet of each family"),
-    ("04-dual-stack-c", "more than one subnet of each family"),
-    ("04-dual-stack-space", "is no subnet"),
+    ("04-dual-stack-b", "more than one subnet per IP family"),
+    ("04-dual-stack-c", "more than one subnet per IP family"),
+    ("04-dual-stack-space", "is not a subnet"),
     ("05-several-nics-node-ip-global", "spec.pools[].nodes[].address"),
     ("09-air-gapped-images-bad", "without https://"),
     ("16-yaml-that-looks-like-numbers", "in quotes"),
     ("16-yaml-that-looks-like-numbers-macs", "write it like 52:54:00:12:34:56"),
     ("16-yaml-that-looks-like-numbers-version", "write it like v1.36.2"),
-    ("17-kubeadm-file-given-directly-kubeadm", "is a configuration of kubeadm"),
+    ("17-kubeadm-file-given-directly-kubeadm", "is a kubeadm configuration"),
     ("19-endpoints-a", "api.site.example"),
     ("19-endpoints-b", "192.0.2.300"),
     ("19-endpoints-c", "neither a lower-case DNS name"),
@@ -143,10 +143,8 @@ fn caret_points_at_invalid_value() {
     let failure = read(&FILE.replace("name: prod", "name: Prod"), "cluster.yaml").unwrap_err();
     assert_eq!(
         failure.message,
-        "cluster.yaml:3:19: \"Prod\" is no DNS-1123 label: it has upper-case letters (lower-case letters, digits and '-', \
-         at most 63)\n\
-         \u{20} 3 | metadata: { name: Prod }\n\
-         \u{20}   |                   ^"
+        "cluster.yaml:3:19: \"Prod\" is not a DNS-1123 label: it has upper-case letters (lower-case letters, \
+         digits and '-', at most 63)\n\u{20} 3 | metadata: { name: Prod }\n\u{20}   |                   ^"
     );
 }
 
@@ -154,10 +152,10 @@ fn caret_points_at_invalid_value() {
 fn invalid_enum_value_error_lists_valid_values() {
     check_refused(
         &FILE.replace("admission: bound", "admission: anyone"),
-        "cluster.yaml:12:18: \"anyone\" is not possible here; it is one of approve, token, bound",
+        "cluster.yaml:12:18: \"anyone\" is not a valid value; expected one of approve, token, bound",
     );
-    check_refused(&FILE.replace("role: worker", "role: master"), "cluster.yaml:11:13: \"master\" is not possible here");
-    check_refused(&FILE.replace("ECDSA-P256 ", "ED25519 "), "cluster.yaml:6:17: \"ED25519\" is not possible here");
+    check_refused(&FILE.replace("role: worker", "role: master"), "cluster.yaml:11:13: \"master\" is not a valid value");
+    check_refused(&FILE.replace("ECDSA-P256 ", "ED25519 "), "cluster.yaml:6:17: \"ED25519\" is not a valid value");
 }
 
 #[test]
@@ -171,23 +169,23 @@ fn missing_and_mistyped_fields_are_reported() {
     check_refused(&FILE.replace("kind: Cluster", "kind: Pool"), "cluster.yaml:2:7: kind is \"Pool\", only Cluster");
     check_refused(&FILE.replace("init: {}", "init: [1]"), "cluster.yaml:21:");
     check_refused(&FILE.replace("count: 3", "count: three"), "cluster.yaml:9:");
-    check_refused(&format!("{FILE}kind: Cluster\n"), "cluster.yaml:22:1: \"kind\" is written twice");
+    check_refused(&format!("{FILE}kind: Cluster\n"), "cluster.yaml:22:1: duplicate key \"kind\"");
     check_refused(&format!("{FILE}---\n{FILE}"), "cluster.yaml:");
 }
 
 #[test]
 fn values_invalid_for_kubernetes_are_rejected_early() {
-    check_refused(&FILE.replace("v1.36.2", "v1.36"), "cluster.yaml:5:26: \"v1.36\" is no Kubernetes version");
+    check_refused(&FILE.replace("v1.36.2", "v1.36"), "cluster.yaml:5:26: \"v1.36\" is not a Kubernetes version");
     check_refused(&FILE.replace(":6443", ""), "cluster.yaml:5:45: endpoint \"k8s.prod\" has no port");
     check_refused(&FILE.replace("/16", "/33"), "cluster.yaml:5:");
-    check_refused(&FILE.replace("192.0.2.7", "n1.rack"), "cluster.yaml:19:32: \"n1.rack\" is no IP address");
-    check_refused(&FILE.replace("name: n2", "name: n_2"), "cluster.yaml:20:19: \"n_2\" is no DNS-1123 subdomain");
+    check_refused(&FILE.replace("192.0.2.7", "n1.rack"), "cluster.yaml:19:32: \"n1.rack\" is not an IP address");
+    check_refused(&FILE.replace("name: n2", "name: n_2"), "cluster.yaml:20:19: \"n_2\" is not a DNS-1123 subdomain");
 }
 
 #[test]
 fn duplicate_node_and_pool_names_are_rejected() {
-    check_refused(&FILE.replace("name: n2", "name: n1"), "cluster.yaml:20:19: there is already a node \"n1\"");
-    check_refused(&FILE.replace("name: worker", "name: cp"), "cluster.yaml:10:13: there is already a pool \"cp\"");
+    check_refused(&FILE.replace("name: n2", "name: n1"), "cluster.yaml:20:19: duplicate node \"n1\"");
+    check_refused(&FILE.replace("name: worker", "name: cp"), "cluster.yaml:10:13: duplicate pool \"cp\"");
 }
 
 #[test]
@@ -205,10 +203,7 @@ fn unsafe_discovery_requires_both_settings() {
         &FILE.replace("      unsafeSkipCAVerification: true\n", ""),
         "cluster.yaml:14:18: token-unsafe lets anyone",
     );
-    check_refused(
-        &FILE.replace("token-unsafe", "file"),
-        "cluster.yaml:15:33: unsafeSkipCAVerification has a meaning only",
-    );
+    check_refused(&FILE.replace("token-unsafe", "file"), "cluster.yaml:15:33: unsafeSkipCAVerification only applies");
 }
 
 #[test]

@@ -94,10 +94,10 @@ pub(super) fn verify(
         Some(pin) => pin.clone(),
         None => {
             let context = context::choose(globals, environment);
-            context.map_err(|failure| failure.with_next("or name the fleet's pin with --ca sha256:…"))?.ca_hash
+            context.map_err(|failure| failure.with_next("or pass the fleet's pin with --ca sha256:…"))?.ca_hash
         }
     };
-    let pin: Pin = pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("the fleet's pin: {error}")))?;
+    let pin: Pin = pin.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))?;
     let failed = |error: AuditError| {
         Failure::new(Exit::Invalid, format!("{}: {}", args.file.display(), plain(&error.to_string())))
     };
@@ -112,7 +112,7 @@ pub(super) fn verify(
     let (records, signed) = (head.last, stamp(Some(&timestamp(head.signed_ms))));
     let (fleet, server) = (plain(&head.fleet), plain(&server));
     let words = format!(
-        "{}: whole; {records} records of fleet {fleet}, signed by server {server} at {signed}",
+        "{}: intact; {records} records of fleet {fleet}, signed by server {server} at {signed}",
         args.file.display()
     );
     let shown = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };

@@ -8,7 +8,8 @@ use crate::console::{Console, Document, plain, stamp};
 use crate::exit::{Exit, Failure};
 
 /// The manual step that remains if a voter's keys may have been compromised.
-const CLUSTERS: &str = "the keys of clusters' own authorities stay as they are: exchange those by Kubernetes' own way, or build the clusters anew";
+const CLUSTERS: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
+     rebuild the clusters";
 
 pub(super) async fn run(command: &AuthorityCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
@@ -21,20 +22,24 @@ pub(super) async fn run(command: &AuthorityCommand, session: &Session, console: 
             let now = session.call(async |mut client| client.rotate_authorities(request.clone()).await).await?;
             show(&now, console)?;
             console.next(
-                "put the new pin where machines boot from (muster snippet); have each operator type one command, for nobody can see whether they \
-                 have; muster authority status shows which servers and machines are behind; then: muster authority finish",
+                "update the pin in your boot configuration (muster snippet); have every user run any muster \
+                 command, because Muster cannot track their certificates; muster authority status shows which \
+                 servers and machines still use the old CA; then: muster authority finish",
             );
         }
         AuthorityCommand::Finish(args) => {
-            console
-                .confirm("End all that the old authorities have issued? Who has not followed is cut off.", args.yes)?;
+            console.confirm(
+                "Invalidate all certificates issued by the old CAs? Anyone still using them loses access.",
+                args.yes,
+            )?;
             let before =
                 session.call(async |mut client| client.get_authorities(GetAuthoritiesRequest {}).await).await?;
             let request = FinishRotationRequest { request_id: request_id(), force: args.force };
             let now = session.call(async |mut client| client.finish_rotation(request.clone()).await).await?;
             show(&now, console)?;
             tell_who_is_cut_off(&before, console);
-            console.say("Make a new backup: a fleet that is restored from an earlier one has the old root, and no machine follows it.");
+            console
+                .say("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
             console.next(CLUSTERS);
         }
     }
@@ -44,14 +49,16 @@ pub(super) async fn run(command: &AuthorityCommand, session: &Session, console: 
 fn tell_who_is_cut_off(before: &Authorities, console: &mut Console) {
     for server in &before.servers_behind {
         console.warn(&format!(
-            "warning: server {server} is cut off: muster server remove {server}, empty its data directory, and join it anew"
+            "warning: server {server} is cut off: muster server remove {server}, empty its data directory, and \
+             join it again"
         ));
     }
     if before.nodes_behind > 0 {
         let names = plain(&before.node_names.join(", "));
         console.warn(&format!(
-            "warning: {} machines are cut off: {names}. Start their agents with the new pin (--ca-hash, or muster.ca= where they \
-             boot from) and keep their state directories: they go on as the nodes that they are",
+            "warning: {} machines are cut off: {names}. Start their agents with the new pin (--ca-hash, or \
+             muster.ca= in their boot configuration) and keep their state directories, so that they keep their node \
+             identities",
             before.nodes_behind
         ));
     }
@@ -64,12 +71,16 @@ fn show(now: &Authorities, console: &mut Console) -> Result<(), Failure> {
     let Authorities { pin, former_pin, since, servers_behind, nodes_behind, node_names } = now;
     let mut lines = vec![format!("root {}", plain(pin))];
     if !former_pin.is_empty() {
-        lines.push(format!("the one before counts, too: {}, since {}", plain(former_pin), stamp(since.as_ref())));
+        lines.push(format!(
+            "previous root is still trusted: {}, rotated at {}",
+            plain(former_pin),
+            stamp(since.as_ref())
+        ));
         let servers: Vec<String> = servers_behind.iter().map(ToString::to_string).collect();
         let servers = if servers.is_empty() { "none".to_owned() } else { servers.join(", ") };
-        lines.push(format!("servers that have not followed: {servers}"));
+        lines.push(format!("servers still on the old CA: {servers}"));
         let names = if node_names.is_empty() { String::new() } else { format!(" ({})", plain(&node_names.join(", "))) };
-        lines.push(format!("machines that have not followed: {nodes_behind}{names}"));
+        lines.push(format!("machines still on the old CA: {nodes_behind}{names}"));
     }
     console.data(&lines.join("\n"))
 }

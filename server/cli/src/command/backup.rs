@@ -26,7 +26,7 @@ const WHAT: &str = "backup";
 pub(super) fn refuse_early(args: &BackupArgs) -> Result<(), Failure> {
     match &args.file {
         Some(path) => new_file::refuse_taken(path, WHAT),
-        None => Err(Failure::new(Exit::Usage, "the file to make is missing")),
+        None => Err(Failure::new(Exit::Usage, "no output file specified")),
     }
 }
 
@@ -81,7 +81,8 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     let parts = session.call(async |mut client| client.take_backup(request.clone()).await).await;
     let parts = parts.map_err(|failure| match failure.exit {
         Exit::Unreachable => failure.with_next(
-            "muster status; if a majority of the servers is lost for good, stop one that is left and run there: muster storage backup",
+            "muster status; if quorum is permanently lost, stop a surviving server and run on its host: muster \
+             storage backup",
         ),
         _ => failure,
     })?;
@@ -103,7 +104,7 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     let _over = session.read(parts, &mut each).await?;
     spinner.finish_and_clear();
     for cluster in missing {
-        console.warn(&format!("warning: it has no snapshot of the etcd of {cluster}: no server that answers has one"));
+        console.warn(&format!("warning: the backup has no etcd snapshot of {cluster}: no reachable server has one"));
     }
     making.keep(console)
 }
@@ -127,7 +128,7 @@ pub(crate) fn of_stopped(
     for chunk in archive {
         making.chunk(&chunk.map_err(|error| unmade(path, &error))?)?;
     }
-    console.warn("it holds what this server has: what others acknowledged without it is not in it");
+    console.warn("the backup contains only this server's state; writes that were not replicated to it are missing");
     making.keep(console)
 }
 
@@ -186,28 +187,29 @@ impl<'a> Making<'a> {
         new_key.keep(console);
         BackupSummary::new(path, &head, bytes, true).show("written", console)?;
         console.next(
-            "keep it apart from its key, and both apart from the servers; check a copy with: muster backup verify",
+            "store the backup and its key separately, and away from the servers; verify a copy with: muster backup \
+             verify",
         );
         Ok(Exit::Done)
     }
 }
 
 fn unmade(path: &Path, error: &BackupError) -> Failure {
-    Failure::new(Exit::Failed, format!("no backup was made: {}: {error}", path.display()))
+    Failure::new(Exit::Failed, format!("backup failed: {}: {error}", path.display()))
 }
 
 pub(super) fn verify(args: &VerifyBackupArgs, console: &mut Console) -> Result<Exit, Failure> {
     let file = read(&args.file)?;
     let bytes = file.bytes();
     if args.key.key_file.is_none() && args.key.passphrase_file.is_none() {
-        BackupSummary::new(&args.file, file.head(), bytes, false).show("whole, not opened", console)?;
-        console.next("name its key with --key-file or --passphrase-file to see that it opens");
+        BackupSummary::new(&args.file, file.head(), bytes, false).show("intact, not decrypted", console)?;
+        console.next("pass --key-file or --passphrase-file to verify that it decrypts");
         return Ok(Exit::Done);
     }
     let contents = open(&args.file, &file, &args.key, console)?;
     let counts = contents.counts();
     let what = format!(
-        "whole, and it opens: {} clusters, {} nodes, {} secrets, {} snapshots of etcd",
+        "intact and decrypted: {} clusters, {} nodes, {} secrets, {} etcd snapshots",
         counts.clusters, counts.nodes, counts.secrets, counts.snapshots
     );
     BackupSummary::new(&args.file, file.head(), bytes, true).show(&what, console)?;
@@ -238,7 +240,7 @@ fn unusable(path: &Path, error: &BackupError) -> Failure {
         BackupError::Io(cause) if cause.kind() == std::io::ErrorKind::NotFound => failure(Exit::Conflict),
         BackupError::Io(_) => failure(Exit::Failed),
         BackupError::WrongKey | BackupError::OtherKind => {
-            failure(Exit::Invalid).with_next("give the key file or passphrase that this backup was made with")
+            failure(Exit::Invalid).with_next("use the key file or passphrase that this backup was created with")
         }
         _ => failure(Exit::Invalid),
     }

@@ -84,8 +84,8 @@ fn name_is_taken(failure: Failure, name: &str) -> Failure {
         return failure;
     }
     failure.with_next(format!(
-        "muster cluster describe {name}; muster cluster apply -f FILE changes it; if it is to go, muster cluster \
-         delete {name} frees its name"
+        "muster cluster describe {name}; muster cluster apply -f FILE changes it; muster cluster delete {name} \
+         deletes it and frees the name"
     ))
 }
 
@@ -122,7 +122,7 @@ pub(super) async fn next_machines(cluster: &Cluster, session: &Session) -> Strin
     let first = spec.pools.iter().find(|pool| (pool.role == Role::Worker) == cluster.initialised);
     plain(&match first.or(spec.pools.first()) {
         Some(pool) => format!(
-            "{boot}, or: muster token create --cluster {} --pool {} for a line to paste on one machine",
+            "{boot}, or: muster token create --cluster {} --pool {} for a command to run on one machine",
             spec.name, pool.name
         ),
         None => boot.to_owned(),

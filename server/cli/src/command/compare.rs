@@ -33,7 +33,7 @@ pub(super) fn compare(
 ) -> Result<(), Failure> {
     let Applicant { kind, fingerprint, fields, refuse } = applicant;
     if let Some(typed) = typed {
-        let next = format!("find out which machine this is; if it is none of yours: {refuse}");
+        let next = format!("find out which machine this is; if it is not yours: {refuse}");
         return fingerprints(typed, fingerprint, kind, next);
     }
     if !yes {

@@ -44,7 +44,8 @@ pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) 
         Format::Table | Format::Wide => console.table(&table(&list.items))?,
     }
     if !list.items.iter().any(|item| item.current) {
-        console.next("no context is current: give each command --context NAME, or choose one: muster context use NAME");
+        console
+            .next("no context is current: pass --context NAME to each command, or choose one: muster context use NAME");
     }
     Ok(Exit::Done)
 }

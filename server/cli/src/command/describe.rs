@@ -71,7 +71,7 @@ fn several(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Failure {
     let shown = all.chain(nodes.iter().map(of_node)).take(CANDIDATES_MAX).map(|line| plain(&line));
     let (count, shown) = (clusters.len() + nodes.len(), shown.collect::<Vec<_>>().join("\n  "));
     let more = if count > CANDIDATES_MAX { "\n  …" } else { "" };
-    Failure::new(Exit::Conflict, format!("{text:?} fits {count}:\n  {shown}{more}"))
+    Failure::new(Exit::Conflict, format!("{text:?} matches {count} resources:\n  {shown}{more}"))
         .with_next("muster describe, with one of these")
 }
 
@@ -96,7 +96,7 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
     let parsed = match (&args.id, args.kind.split_once('/')) {
         (Some(id), None) => Subject::of(&args.kind, id),
         (None, Some((kind, id))) => Subject::of(kind, id),
-        (Some(_), Some(_)) => Err(format!("{:?} and an id after it are one id too many", args.kind)),
+        (Some(_), Some(_)) => Err(format!("{:?} already includes an id; remove the extra argument", args.kind)),
         (None, None) => Subject::of(&args.kind, ""),
     };
     parsed.map_err(|message| Failure::new(Exit::Usage, message))
@@ -144,7 +144,7 @@ fn next_for(cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let short = |ready: u32, wanted: u32| ready < wanted;
     if !cluster.initialised && cluster.control_planes_ready == 0 {
-        format!("boot machines with what `muster snippet` prints, then: muster get nodes --cluster {name} -w")
+        format!("boot machines with the output of `muster snippet`, then: muster get nodes --cluster {name} -w")
     } else if short(cluster.control_planes_ready, cluster.control_planes_wanted)
         || short(cluster.workers_ready, cluster.workers_wanted)
     {

@@ -51,13 +51,13 @@ impl EnrolmentEndpoint {
     fn new(urls: Vec<String>, pin: &str) -> Result<Self, Failure> {
         let failed = |message: String| Failure::new(Exit::Failed, message);
         if urls.is_empty() {
-            return Err(failed("the server names no address for enrolment".to_owned())
+            return Err(failed("the server advertises no enrolment address".to_owned())
                 .with_next("set advertise in the server's configuration"));
         }
         if let Some(bad) = urls.iter().find(|url| !is_plain_url(url)) {
-            return Err(failed(format!("the server names an enrolment address that is none: {}", plain(bad))));
+            return Err(failed(format!("the server returned an invalid enrolment address: {}", plain(bad))));
         }
-        let pin = pin.parse().map_err(|error| failed(format!("the server's root pin is none: {error}")))?;
+        let pin = pin.parse().map_err(|error| failed(format!("the server's root pin is invalid: {error}")))?;
         Ok(Self { urls, pin, boot: BootFiles::default() })
     }
 
@@ -111,7 +111,7 @@ impl BootFiles {
         let bad = texts.into_iter().find(|text| !is_plain(text)).cloned();
         match bad {
             Some(bad) => {
-                Err(Failure::new(Exit::Failed, format!("the server names a boot file that is none: {}", plain(&bad))))
+                Err(Failure::new(Exit::Failed, format!("the server returned an invalid boot file: {}", plain(&bad))))
             }
             None => Ok(self),
         }
@@ -147,7 +147,7 @@ pub(super) fn print_token(
     if !console.is_quiet() {
         console.data(command)?;
     }
-    console.say(&format!("It is shown only now, and lives until {}.", stamp(stored.expires.as_ref())));
+    console.say(&format!("The token is shown only once. It expires at {}.", stamp(stored.expires.as_ref())));
     Ok(())
 }
 

@@ -50,8 +50,8 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
         .clone();
     let called = if member.name.is_empty() { "never started".to_owned() } else { member.name.clone() };
     let question = format!(
-        "Take {} {} ({called}, {}) out of the etcd of {of} for good? What its machine holds of the cluster's data is of no use after \
-         that.",
+        "Permanently remove {} {} ({called}, {}) from the etcd of {of}? The member's copy of the data becomes \
+         unusable.",
         member.role,
         member.id,
         member.peer_urls.join(", ")
@@ -64,7 +64,7 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
         reason: args.reason.clone().unwrap_or_default(),
     };
     let after = session.call(async |mut client| client.remove_etcd_member(request.clone()).await).await?;
-    console.answer("Cluster", &after, &name(&member), &format!("{} is being taken out", name(&member)))?;
+    console.answer("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
     console.next(&format!("muster etcd list {of} shows when it is gone"));
     Ok(())
 }
@@ -78,7 +78,7 @@ fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
     cluster.etcd.as_ref().ok_or_else(|| {
         let name = plain(&show::cluster_name(cluster));
         let why = "its members have not been observed yet, or its etcd is external";
-        Failure::new(Exit::Conflict, format!("nothing is known of the etcd of {name}: {why}"))
+        Failure::new(Exit::Conflict, format!("no etcd status for cluster {name}: {why}"))
             .with_next(format!("muster cluster describe {name}"))
     })
 }
@@ -95,7 +95,10 @@ fn one<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure> {
         [] => Err(Failure::new(Exit::Conflict, format!("etcd has no member {:?}", plain(&text)))),
         _ => {
             let ids: Vec<String> = found.iter().map(|member| plain(&member.id)).collect();
-            Err(Failure::new(Exit::Conflict, format!("{:?} is not one member: {}", plain(&text), ids.join(", "))))
+            Err(Failure::new(
+                Exit::Conflict,
+                format!("{:?} does not identify a single member: {}", plain(&text), ids.join(", ")),
+            ))
         }
     }
 }

@@ -77,7 +77,9 @@ pub(super) async fn logs(
         ControlFlow::Continue(()) | ControlFlow::Break(()) => {}
     }
     if is_empty {
-        console.say("No output of this machine is kept: each server keeps what it received, until it stops.");
+        console.say(
+            "No logs are available for this node. Each server keeps only the output it received since it started.",
+        );
         console.next("on the machine: journalctl -u muster-agent");
     }
     Ok(Exit::Done)

@@ -28,12 +28,12 @@ pub(super) async fn run(
     if args.selector.is_some() && matches!(args.kind, Kind::Clusters | Kind::Permits | Kind::Servers | Kind::Events) {
         return Err(Failure::new(
             Exit::Usage,
-            "clusters, permits, servers and events have no labels, so -l cannot pick among them",
+            "clusters, permits, servers and events have no labels, so -l cannot be used",
         ));
     }
     let of_nodes = [&args.pool, &args.role, &args.phase].iter().any(|filter| filter.is_some());
     if of_nodes && args.kind != Kind::Nodes {
-        return Err(Failure::new(Exit::Usage, "--pool, --role and --phase pick among nodes only"));
+        return Err(Failure::new(Exit::Usage, "--pool, --role and --phase apply only to nodes"));
     }
     let in_cluster = || cluster.unwrap_or_default().to_owned();
     let of_events = || ListEventsRequest { cluster: in_cluster(), ..ListEventsRequest::default() };

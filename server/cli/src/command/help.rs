@@ -59,17 +59,10 @@ mod tests {
     fn help_lists_documented_exit_codes() {
         assert_eq!(
             help(&["exit-codes"]).unwrap(),
-            "CODE   MEANING\n\
-             0      done, or healthy\n\
-             1      failed\n\
-             2      wrong usage\n\
-             3      a check failed, or the input is invalid\n\
-             4      not found, or in conflict with what is there\n\
-             5      no leader, no quorum, or no server reached\n\
-             6      the server is sealed\n\
-             7      timed out waiting\n\
-             8      not allowed\n\
-             9      status: the fleet answers, and something in it needs a person\n"
+            "CODE   MEANING\n0      done, or healthy\n1      failed\n2      wrong usage\n3      a check failed, or \
+             the input is invalid\n4      not found, or in conflict with the current state\n5      no leader, no \
+             quorum, or no server reached\n6      the server is sealed\n7      timed out waiting\n8      not \
+             allowed\n9      status: the fleet is reachable but needs attention\n"
         );
     }
 

@@ -35,14 +35,14 @@ pub(super) async fn run(
         Format::Table | Format::Wide | Format::Name => {
             console.data(&plain(&join.line))?;
             let works = match &join.expires {
-                Some(expires) => format!("It works until {}", stamp(Some(expires))),
+                Some(expires) => format!("It expires at {}", stamp(Some(expires))),
                 None => format!(
-                    "Run it whenever you like: the machine waits for the cluster for up to a day. The line works for {} from the \
-                     moment at which the first control plane is up",
+                    "You can run it now: the machine waits up to a day for the cluster. The command is valid for \
+                     {} after the first control plane is up",
                     humantime::format_duration(Duration::from_secs(join.ttl_seconds))
                 ),
             };
-            console.say(&format!("This line is a secret. {works}; its token is {}.", plain(&join.token_id)));
+            console.say(&format!("This command contains a secret. {works}; its token is {}.", plain(&join.token_id)));
         }
     }
     if let Some(said) = approval(&join.approval, args.node_name.as_deref()) {
@@ -50,13 +50,15 @@ pub(super) async fn run(
     }
     if join.brings_root {
         console.say(
-            "The server shows the fleet's own certificate, so the line brings its root, for this one call. `muster server ca` prints it.",
+            "The server's certificate is issued by the fleet's CA, so the command includes that root CA, trusted \
+             for this call only. `muster server ca` prints it.",
         );
     }
     for replaced in &join.replaced_token_ids {
-        console.say(&format!("An earlier line for this node, with token {}, works no more.", plain(replaced)));
+        console
+            .say(&format!("The previous join command for this node (token {}) is no longer valid.", plain(replaced)));
     }
-    console.next("run the line as root on the machine, then: muster get tokens");
+    console.next("run the command as root on the machine, then: muster get tokens");
     Ok(Exit::Done)
 }
 
@@ -64,15 +66,17 @@ pub(super) async fn run(
 fn approval(word: &str, name: Option<&str>) -> Option<String> {
     match (word, name) {
         ("person", _) => Some(
-            "Its certificate request waits for a person, for at most five minutes: `muster events -w` shows CsrWaiting with the \
-             command. A line with --node-name needs nobody."
+            "Its certificate request needs manual approval within 5 minutes: `muster events -w` shows CsrWaiting \
+             with the command to run. Use --node-name for automatic approval."
                 .to_owned(),
         ),
         ("muster", Some(name)) => Some(format!(
-            "Muster approves the first certificate request that comes with it, for node {name} alone; a second one takes the token back."
+            "Muster approves the first certificate request made with this token, for node {name} only; a second \
+             request revokes the token."
         )),
         ("cluster", Some(name)) => Some(format!(
-            "The cluster itself approves its certificate request, for any name: nothing holds the line to node {name}."
+            "The cluster itself approves its certificate request, for any name: the command is not restricted to \
+             node {name}."
         )),
         _ => None,
     }

@@ -61,8 +61,8 @@ pub(super) async fn run(
     if !issued.bindings_problem.is_empty() {
         let command = operator_rbac::binding_command(&plain(&issued.group), &cluster_role);
         console.warn(&format!(
-            "warning: Muster could not give its operators rights in the cluster: {}\n\
-             If kubectl says Forbidden, run this again later, or have the cluster's administrator run: {command}",
+            "warning: Muster could not grant its users permissions in the cluster: {}\nIf kubectl says Forbidden, \
+             run this again later, or have the cluster's administrator run: {command}",
             plain(&issued.bindings_problem)
         ));
     }
@@ -94,7 +94,8 @@ fn exec_entry(
     (config, fleet): (&Path, &str),
     cluster: &Cluster,
 ) -> Result<Value, Failure> {
-    let unknown = |error: std::io::Error| Failure::new(Exit::Failed, format!("a full path can't be found: {error}"));
+    let unknown =
+        |error: std::io::Error| Failure::new(Exit::Failed, format!("cannot resolve an absolute path: {error}"));
     let program = std::env::current_exe().map_err(unknown)?;
     let config = std::path::absolute(config).map_err(unknown)?;
     let mut arguments = vec!["kubeconfig".to_owned(), cluster.id.clone(), "--credential".to_owned()];
@@ -134,7 +135,7 @@ fn kubeconfig(name: &str, cluster: &Cluster, (endpoint, address): (&Endpoint, &E
 async fn warn_unless_reached(address: &Endpoint, console: &mut Console) {
     let Err(why) = muster_dial::tcp(&address.to_string(), REACHED_WITHIN).await else { return };
     console.warn(&format!(
-        "warning: this machine does not reach {address} ({why})\n\
-         If it has another way to a control plane, run this again with --address HOST:PORT"
+        "warning: this machine cannot reach {address} ({why})\nIf a control plane is reachable at another address, \
+         run this again with --address HOST:PORT"
     ));
 }

@@ -97,21 +97,24 @@ impl NodeAction {
 /// Returns the hint printed after a removal. It includes the node's cluster, pool and name, which
 /// the fleet discards but which are needed to undo a mistake.
 fn after_removal(node: &Node) -> String {
-    let asks = "muster get nodes, where its machine asks to be let in again";
+    let asks = "muster get nodes, where its machine will request approval again";
     if node.name.is_empty() {
         return asks.to_owned();
     }
     let name = &node.name;
     let cleaned = if node.only_control_plane {
-        ". Leave the machine as it is: it holds the cluster's data, and `muster node approve ID --undo` takes this back"
+        ". Leave the machine as it is: it holds the cluster's data, and `muster node approve ID --undo` reverts \
+         the removal"
             .to_owned()
     } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
         format!(
-            ". After a mistake, approve it with --undo. If it is to leave, first run `muster-agent reset` on it or take its member out of etcd (docs/machines.md), and only then `kubectl delete node {name}`"
+            ". If this was a mistake, approve it with --undo. To decommission it, first run `muster-agent reset` \
+             on it or remove its etcd member (docs/machines.md), and only then `kubectl delete node {name}`"
         )
     } else if node.attempt > 0 {
         format!(
-            ". After a mistake, approve it with --undo. If it is to leave, run `kubeadm reset -f` on it, and `kubectl delete node {name}`: its kubelet's certificate may live for a year more"
+            ". If this was a mistake, approve it with --undo. To decommission it, run `kubeadm reset -f` on it, \
+             and `kubectl delete node {name}`: its kubelet's certificate may stay valid for up to a year"
         )
     } else {
         String::new()
@@ -137,7 +140,7 @@ pub(super) async fn run(
         NodeCommand::Approve(args) if args.nodes.len() != 1 || args.fingerprints.is_some() => {
             let is_of_one = args.replace || args.beside || args.undo || args.force;
             if is_of_one || args.name.is_some() || args.fingerprint.is_some() {
-                let why = "--name, --fingerprint, --replace, --beside, --undo and --force are for one machine";
+                let why = "--name, --fingerprint, --replace, --beside, --undo and --force apply to a single machine";
                 return Err(Failure::new(Exit::Usage, why).with_next("approve that machine alone"));
             }
             return approve_new::run(&args, session, cluster, console).await;

@@ -46,7 +46,7 @@ pub(super) async fn run(
             let seconds = i64::try_from(not_after_ms / 1000).unwrap_or(i64::MAX);
             let not_after = stamp(Some(&Timestamp { seconds, nanos: 0 }));
             let certificate = context.certificate.display().to_string();
-            let words = format!("{certificate}: renewed, ends {not_after}");
+            let words = format!("{certificate}: renewed, expires {not_after}");
             console.answer("OperatorCertificate", &Certified { certificate, not_after }, &words, &words)?;
         }
     }
@@ -90,7 +90,7 @@ async fn add(
     let folder = &args.to;
     let failed = |error: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("{}: {error}", folder.display()));
     if fs::read_dir(folder).is_ok_and(|mut inside| inside.next().is_some()) {
-        let why = format!("{} is not empty: a new operator gets a folder of its own", folder.display());
+        let why = format!("{} is not empty: use a new or empty directory for each user", folder.display());
         return Err(Failure::new(Exit::Invalid, why));
     }
     let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| failed(&error))?;
@@ -127,10 +127,15 @@ async fn add(
     given.removed.extend(session.told().removed);
     write_first_context(&folder.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
     let (certificate, not_after) = (folder.display().to_string(), stamp(not_after.as_ref()));
-    let words =
-        format!("operator/{} added; {certificate} holds the key, and a certificate that ends {not_after}", args.name);
+    let words = format!(
+        "operator/{} added; {certificate} holds the key, and a certificate that expires {not_after}",
+        args.name
+    );
     console.answer("OperatorCertificate", &Certified { certificate, not_after }, &words, &words)?;
-    console.next("give the folder to its owner alone, who takes it in with `muster context add NAME FOLDER`; then remove it here");
+    console.next(
+        "give the directory only to its owner, who imports it with `muster context add NAME FOLDER`; then delete \
+         your copy",
+    );
     Ok(())
 }
 
@@ -142,7 +147,7 @@ async fn revoke(args: &RevokeOperatorArgs, session: &Session, console: &mut Cons
     let ending: Vec<Grant> = before.filter(|grant| with_all && grant.revocable).collect();
     let named = |grant: &Grant| plain(&format!("{}/{}", grant.kind, grant.id));
     let all: Vec<String> = [format!("operator {name}")].into_iter().chain(ending.iter().map(named)).collect();
-    console.confirm(&format!("Revoke {}? The key will never count again.", all.join(", ")), args.yes)?;
+    console.confirm(&format!("Revoke {}? The key becomes permanently invalid.", all.join(", ")), args.yes)?;
     let request =
         RevokeOperatorRequest { request_id: request_id(), name: args.name.clone(), with_all, force: args.force };
     let revoked = session.call(async |mut client| client.revoke_operator(request.clone()).await).await?;
@@ -165,8 +170,8 @@ fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<
     }
     if !live.is_empty() {
         console.say(&format!(
-            "Kubernetes can't revoke a certificate. To lock all operators out of a cluster now: kubectl delete \
-             clusterrolebinding {} {}. After that time: muster kubeconfig CLUSTER --restore-bindings",
+            "Kubernetes can't revoke a certificate. To lock all users out of a cluster now: kubectl delete \
+             clusterrolebinding {} {}. After the certificates expire: muster kubeconfig CLUSTER --restore-bindings",
             VIEWERS.name, ADMINISTRATORS.name
         ));
     }
@@ -184,8 +189,9 @@ fn show_grants(name: &str, grants: &[Grant], console: &mut Console) -> Result<()
     }
     console.table(&table)?;
     if grants.iter().any(|grant| grant.revocable) {
-        console
-            .next(&format!("to end these operators, tokens and join lines: muster operator revoke {name} --with-all"));
+        console.next(&format!(
+            "to revoke these users, tokens and join commands: muster operator revoke {name} --with-all"
+        ));
     }
     Ok(())
 }

@@ -24,7 +24,7 @@ pub(super) async fn free(
     let seen = session.call(async |mut client| client.free_permit(look.clone()).await).await?;
     match &seen.etcd {
         Some(etcd) => {
-            console.say(&format!("members of etcd, as last seen (list of {}):", stamp(etcd.since.as_ref())));
+            console.say(&format!("etcd members, as last observed ({}):", stamp(etcd.since.as_ref())));
             for member in &etcd.members {
                 let name = if member.started { &member.name } else { "never started" };
                 console.say(&plain(&format!(
@@ -35,21 +35,21 @@ pub(super) async fn free(
                 )));
             }
         }
-        None => console.warn("nobody has seen the members of etcd: look with etcdctl on a control plane"),
+        None => console.warn("the etcd members have not been observed: check them with etcdctl on a control plane"),
     }
     let permit = seen.permit.unwrap_or_default();
     let holder = if permit.holder_name.is_empty() { &permit.holder } else { &permit.holder_name };
     let risk = match permit.kind.as_str() {
         "init" => "If that machine has started a control plane, there will be two clusters",
-        "control-plane" => "Its job is cancelled. If that still runs, two control planes may stop at once",
+        "control-plane" => "Its job is cancelled. If the job is still running, two control planes may stop at once",
         _ => "If it has left a member in etcd, the next join fails or etcd loses its quorum",
     };
     let what = plain(&format!("permit {} of {} from {holder}", permit.kind, permit.cluster));
-    console.confirm(&format!("Take {what}? {risk}."), args.yes)?;
+    console.confirm(&format!("Release {what}? {risk}."), args.yes)?;
     let request = FreePermitRequest { request_id: request_id(), holder: permit.holder.clone(), dry_run: false, ..look };
     let freed = session.call(async |mut client| client.free_permit(request.clone()).await).await?;
     let name = plain(&format!("permit/{}/{}", permit.cluster, permit.kind));
-    console.answer("FreedPermit", &freed, &name, &format!("took {what}"))?;
+    console.answer("FreedPermit", &freed, &name, &format!("released {what}"))?;
     console.next("muster get permits");
     Ok(Exit::Done)
 }

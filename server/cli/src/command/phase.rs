@@ -12,7 +12,7 @@ pub(super) fn parse(text: &str) -> Result<Phase, Failure> {
         let known: Vec<&str> = all().map(|phase| phase.as_str_name()).collect();
         let meant = suggestion(text, known.iter().copied());
         let meant = meant.map(|meant| format!(" (did you mean {meant}?)")).unwrap_or_default();
-        Failure::new(Exit::Invalid, format!("phase: {text:?} is no phase{meant}; it is one of {}", known.join(", ")))
+        Failure::new(Exit::Invalid, format!("unknown phase {text:?}{meant}; expected one of {}", known.join(", ")))
     })
 }
 
@@ -24,7 +24,7 @@ mod tests {
     fn phase_parsing_ignores_case_and_lists_valid_values() {
         assert_eq!(parse("waitingforinit"), Ok(Phase::WaitingForInit));
         let said = parse("Joined").unwrap_err().message;
-        assert!(said.starts_with("phase: \"Joined\" is no phase") && said.contains("JoiningEtcd, Joining"), "{said}");
+        assert!(said.starts_with("unknown phase \"Joined\"") && said.contains("JoiningEtcd, Joining"), "{said}");
         assert!(parse("Unspecified").is_err());
     }
 }

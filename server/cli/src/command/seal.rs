@@ -17,7 +17,7 @@ pub(super) async fn run(command: SealCommand, session: &Session, console: &mut C
             let request = RotateDataKeyRequest { request_id: request_id() };
             let seal = session.call(async |mut client| client.rotate_data_key(request.clone()).await).await?;
             show(&seal, console)?;
-            console.next("muster seal status shows when nothing is sealed with older keys any more");
+            console.next("muster seal status shows when all secrets use the new key");
         }
     }
     Ok(Exit::Done)

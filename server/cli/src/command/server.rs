@@ -25,14 +25,14 @@ use crate::show;
 
 /// The hint for a removal that fails for lack of quorum, which is common when servers are being
 /// removed.
-const WITHOUT_MAJORITY: &str = "muster status; if a majority of the voters is lost for good, nothing can be removed by this command: stop a \
-                                voter that is left and run there: muster storage lead-alone";
+const WITHOUT_MAJORITY: &str = "muster status; if quorum is permanently lost, this command cannot remove servers: stop a surviving voter and \
+     run on its host: muster storage lead-alone";
 
 pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         // These commands act on the local host and are handled by the runners from `main`.
         ServerCommand::Init(_) | ServerCommand::Join(_) => {
-            return Err(Failure::new(Exit::Failed, "this command is not one of a client"));
+            return Err(Failure::new(Exit::Failed, "internal error: this is not a client command"));
         }
         ServerCommand::List(args) => list(&args, session, console).await?,
         ServerCommand::Token(ServerTokenCommand::Create(args)) => create_token(&args, session, console).await?,
@@ -57,11 +57,16 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
     let request = ListServersRequest { server: 0, stale: args.stale, removed: args.all };
     let listed = session.call(async |mut client| client.list_servers(request).await).await;
     let listed = listed.map_err(|failure| match failure.exit {
-        Exit::Unreachable if !args.stale => failure.with_next("what one server has: muster server list --stale"),
+        Exit::Unreachable if !args.stale => {
+            failure.with_next("to read one server's local state: muster server list --stale")
+        }
         _ => failure,
     })?;
     let stale = listed.stale.then(|| {
-        format!("stale: what server {} has at index {}; nobody confirmed it", listed.answered_by, listed.applied_index)
+        format!(
+            "stale: local state of server {} at index {}, not confirmed by a quorum",
+            listed.answered_by, listed.applied_index
+        )
     });
     let warning = show::Voters::of(&listed.items).warning();
     let messages = if console.format == Format::Table { messages(&listed.items) } else { Vec::new() };
@@ -87,13 +92,13 @@ fn messages(servers: &[Server]) -> Vec<String> {
 async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ServerRequest { request_id: request_id(), server: args.id };
     let after = session.call(async |mut client| client.promote_server(request.clone()).await).await?;
-    changed(&after, "is to vote", console)?;
+    changed(&after, "is being promoted to voter", console)?;
     let request = ListServersRequest { server: 0, stale: false, removed: false };
     // The promotion is already recorded, so a failure to list the servers is ignored.
     let listed = session.call(async |mut client| client.list_servers(request).await).await;
     let warning = listed.ok().and_then(|listed| show::Voters::after_promotion(&listed.items, args.id).warning());
     warning.iter().for_each(|words| console.say(words));
-    console.next("muster server list shows when it does");
+    console.next("muster server list shows when it becomes a voter");
     Ok(())
 }
 
@@ -113,8 +118,8 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
     let stored = session.call(async |mut client| client.create_server_token(request.clone()).await).await?;
     print_token("ServerToken", &token, &endpoint.server_line(&token), &stored, console)?;
     console.next(
-        "paste the line on the new server's host, where it works once; then, here: muster server list. With the \
-         package, first run `muster server init --no-start` there, and write muster-on-disk for muster",
+        "run the command on the new server's host (it works once); then, here: muster server list. With the \
+         package, first run `muster server init --no-start` there, and use muster-on-disk instead of muster",
     );
     Ok(())
 }
@@ -139,14 +144,18 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
     };
     let after = session.call(async |mut client| client.approve_server(request.clone()).await).await?;
     changed(&after, "approved", console)?;
-    console.next(&format!("muster serve on its machine (if its `muster server join` was interrupted, run that again first); then, if it is to vote: muster server promote {}", server.id));
+    console.next(&format!(
+        "muster serve on its machine (if its `muster server join` was interrupted, run that again first); then, to \
+         make it a voter: muster server promote {}",
+        server.id
+    ));
     Ok(())
 }
 
 async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let server = session.a_server(args.id).await?;
     let question = format!(
-        "Remove server {} ({}, {}) for good? Its id is never used again.",
+        "Remove server {} ({}, {}) permanently? Its id is never reused.",
         server.id,
         server.state().as_str_name(),
         server.address
@@ -162,12 +171,14 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
     changed(&after, "removed", console)?;
     if server.role == "voter" {
         console.say(&format!(
-            "Its host's operator was revoked, unless it is the last administrator. What that operator made: muster operator revoke server-{}",
+            "Its host's user was revoked, unless it is the last administrator. To list what that user created: \
+             muster operator revoke server-{}",
             server.id
         ));
         console.say(
-            "It knew the keys of the fleet's own authorities and of all clusters' authorities. If somebody else may have them: muster authority rotate; \
-             muster cluster credentials for clusters that were brought in; and the authorities of clusters are exchanged by Kubernetes' own way",
+            "It held the CA keys of the fleet and of all clusters. If they may be compromised: muster authority \
+             rotate; muster cluster credentials for imported clusters; and rotate each cluster's CAs as the \
+             Kubernetes documentation describes",
         );
     }
     console.next("muster server list shows when it has left; wipe its data directory before its machine joins again");
@@ -185,14 +196,14 @@ struct RootCertificate {
 async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let root = CertificateDer::from_pem_slice(status.root_certificate.as_bytes()).map_err(|_| {
-        Failure::new(
-            Exit::Failed,
-            "the server does not say what its root certificate is; is it older than this program?",
-        )
+        Failure::new(Exit::Failed, "the server returned no root certificate; is it older than this client?")
     })?;
     let pin = session.pin_or(&status.root_pin);
     if pin != status.root_pin || Pin::of_certificate(&root).is_ok_and(|shown| shown.to_string() != pin) {
-        return Err(Failure::new(Exit::Failed, format!("the server names another root than this context's, {pin}")));
+        return Err(Failure::new(
+            Exit::Failed,
+            format!("the server's root CA does not match this context's pin {pin}"),
+        ));
     }
     let shown = RootCertificate { pin, pem: certificates_to_pem(&[root]) };
     console.answer("RootCertificate", &shown, &shown.pem, &shown.pem)
@@ -206,7 +217,7 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
         TransferLeaderRequest { request_id: request_id(), server: args.id.unwrap_or_default(), from: status.leader_id };
     let moved = session.call(async |mut client| client.transfer_leader(request.clone()).await).await?;
     let name = format!("server/{}", moved.leader_id);
-    console.answer("Leader", &moved, &name, &format!("{name} leads in term {}", moved.raft_term))?;
+    console.answer("Leader", &moved, &name, &format!("{name} is the leader in term {}", moved.raft_term))?;
     console.next("muster server list");
     Ok(())
 }
@@ -214,16 +225,16 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
 async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let before = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     if before.upgrade.is_empty() {
-        let words = format!("nothing is to be finished: the fleet's state has version {}", before.state_version);
+        let words = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
         let list = ServerList { state_version: before.state_version, ..ServerList::default() };
         return console.answer("ServerList", &list, &list.state_version.to_string(), &words);
     }
-    console.confirm("Finish the upgrade? No server can go back to an earlier program then.", args.yes)?;
+    console.confirm("Finish the upgrade? Servers cannot be downgraded afterwards.", args.yes)?;
     let request = FinishUpgradeRequest { request_id: request_id() };
     let after = session.call(async |mut client| client.finish_upgrade(request.clone()).await).await?;
     let words = match after.state_version {
         same if same == before.state_version => {
-            format!("nothing was to be finished: the fleet's state has version {same} already")
+            format!("no upgrade to finish: the fleet's state has version {same} already")
         }
         new => format!("the fleet's state has version {new} now"),
     };
@@ -234,7 +245,7 @@ async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failur
     let request = TakeSnapshotRequest { request_id: request_id() };
     let made = session.call(async |mut client| client.take_snapshot(request.clone()).await).await?;
     let name = format!("server/{}", made.server_id);
-    let words = format!("{name} holds everything up to index {}", made.snapshot_index);
+    let words = format!("{name} has a Raft snapshot up to index {}", made.snapshot_index);
     console.answer("Snapshot", &made, &name, &words)?;
     console.next("muster status");
     Ok(())

@@ -58,8 +58,9 @@ impl SnippetInputs<'_> {
             && kind != SnippetKind::Credentials
             && self.endpoint.boot().release.is_empty()
         {
-            return Err(Failure::new(Exit::Failed, "the servers have no files for machines that boot").with_next(
-                "install the server's package, or make them with deploy/boot/build.sh and name their folder in server.toml: [boot] files = …",
+            return Err(Failure::new(Exit::Failed, "the servers have no boot files").with_next(
+                "install the server's package, or build them with deploy/boot/build.sh and set their directory in \
+                 server.toml: [boot] files = …",
             ));
         }
         Ok(match kind {
@@ -117,7 +118,7 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
         console.warn(&format!("warning: {who}"));
     }
     let start =
-        if args.kind == SnippetKind::Shell { "run the line as root on each machine" } else { "boot the machines" };
+        if args.kind == SnippetKind::Shell { "run the command as root on each machine" } else { "boot the machines" };
     let approve = if token.is_some() { "" } else { ", and muster node approve ID for each" };
     console.next(&format!("{start}, then: muster get nodes -w{approve}"));
     Ok(Exit::Done)

@@ -36,7 +36,7 @@ struct Ran {
 impl Ran {
     fn failure(&self) -> &Failure {
         match &self.outcome {
-            Ok(exit) => panic!("it ended with {exit:?} and wrote {:?}", self.out),
+            Ok(exit) => panic!("the command exited with {exit:?} and wrote {:?}", self.out),
             Err(failure) => failure,
         }
     }

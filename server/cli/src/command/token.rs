@@ -18,8 +18,8 @@ use crate::show;
 pub(super) fn refuse_early(command: &TokenCommand) -> Result<(), Failure> {
     let TokenCommand::Create(args) = command else { return Ok(()) };
     if args.print_join_command {
-        return Err(Failure::new(Exit::Usage, "these tokens enrol machines with Muster; kubeadm does not know them")
-            .with_next("muster join-command, which prints a kubeadm join line that works now"));
+        return Err(Failure::new(Exit::Usage, "these tokens enrol machines with Muster; kubeadm cannot use them")
+            .with_next("muster join-command, which prints a ready-to-use kubeadm join command"));
     }
     match &args.node {
         Some(name) => check_subdomain(name).map_err(|message| Failure::new(Exit::Invalid, message)),
@@ -66,10 +66,10 @@ async fn create(
     if let Some(note) = approval_note(&cluster, &stored) {
         console.say(&note);
         console.next(
-            "paste the line on the machine as root, then: muster get nodes, which shows the command that lets it in",
+            "run the command as root on the machine, then: muster get nodes, which shows the command to approve it",
         );
     } else {
-        console.next("paste the line on the machine as root, then: muster get nodes -w");
+        console.next("run the command as root on the machine, then: muster get nodes -w");
     }
     Ok(())
 }
@@ -95,13 +95,15 @@ pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> 
     let pool = spec.pool(&token.pool)?;
     let way = match spec.admission(pool) {
         Admission::Bound if token.node_name.is_empty() => {
-            "A token for one node lets it in: `muster token create --node NAME`."
+            "A node-bound token skips approval: `muster token create --node NAME`."
         }
         Admission::Token | Admission::Bound => return None,
-        Admission::Approve => "With `admission: token` or `bound` in the cluster file a token lets them in.",
+        Admission::Approve => "With `admission: token` or `bound` in the cluster file, a token skips approval.",
     };
     let pool = plain(&token.pool);
-    Some(format!("Machines that come with it still wait for your approval: that is how pool {pool} admits. {way}"))
+    Some(format!(
+        "Machines that use this token still need your approval, because of the admission mode of pool {pool}. {way}"
+    ))
 }
 
 async fn list(session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<(), Failure> {
@@ -132,7 +134,7 @@ async fn renew(args: &RenewTokenArgs, session: &Session, console: &mut Console) 
     let renewed = session.call(async |mut client| client.renew_token(request.clone()).await).await?;
     let until = stamp(renewed.expires.as_ref());
     changed(renewed, "renewed", console)?;
-    console.next(&format!("it lives until {until}; muster token list"));
+    console.next(&format!("it expires at {until}; muster token list"));
     Ok(())
 }
 

@@ -26,7 +26,7 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let limit = globals.timeout.unwrap_or(WAIT);
-    let seen = RefCell::new(String::from("nothing was seen of it"));
+    let seen = RefCell::new(String::from("no status received"));
     let waiting = async {
         match (&args.subject, &args.condition) {
             (Subject::Node(id), Condition::Phase(phase)) => {
@@ -48,10 +48,10 @@ pub(super) async fn run(
                 Box::pin(super::cluster::upgrade::wait(name, version, session, &seen, console)).await
             }
             (Subject::Node(_), Condition::Ready { .. } | Condition::Version(_)) => {
-                Err(wrong("a node is waited for with --for phase=Ready"))
+                Err(wrong("this condition applies to clusters; for a node, use --for phase=Ready"))
             }
             (Subject::Cluster(_), Condition::Phase(_)) => {
-                Err(wrong("a cluster is waited for with --for control-planes=3,workers=40"))
+                Err(wrong("this condition applies to nodes; for a cluster, use --for control-planes=3,workers=40"))
             }
         }
     };
@@ -76,10 +76,7 @@ fn wrong(message: &str) -> Failure {
 fn parse_type<T: VariantArray + Copy + Into<&'static str>>(text: &str) -> Result<T, Failure> {
     T::VARIANTS.iter().copied().find(|kind| text.eq_ignore_ascii_case((*kind).into())).ok_or_else(|| {
         let all: Vec<&str> = T::VARIANTS.iter().map(|kind| (*kind).into()).collect();
-        Failure::new(
-            Exit::Invalid,
-            format!("there is no condition {:?}; the types are {}", plain(text), all.join(", ")),
-        )
+        Failure::new(Exit::Invalid, format!("unknown condition {:?}; expected one of {}", plain(text), all.join(", ")))
     })
 }
 

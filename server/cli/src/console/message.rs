@@ -44,7 +44,7 @@ pub(crate) fn yaml(document: &impl Serialize) -> Result<String, Failure> {
 }
 
 fn unwritable(error: &dyn std::fmt::Display) -> Failure {
-    Failure::new(Exit::Failed, format!("the answer cannot be written: {error}"))
+    Failure::new(Exit::Failed, format!("cannot serialise the output: {error}"))
 }
 
 #[cfg(test)]

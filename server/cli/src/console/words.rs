@@ -54,7 +54,7 @@ pub(crate) fn plain(text: &str) -> String {
 fn is_invisible(c: char) -> bool {
     static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"[\p{Format}\p{Default_Ignorable_Code_Point}\p{Separator}\u{2800}\u{1d159}]")
-            .expect("a constant, and a test uses it")
+            .expect("the pattern is constant and covered by a test")
     });
     !c.is_ascii() && INVISIBLE.is_match(c.encode_utf8(&mut [0; 4]))
 }

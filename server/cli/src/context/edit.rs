@@ -55,10 +55,11 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
     if after == config {
         return Ok(outcome);
     }
-    let text = edited(&before, name, (&config, &after)).ok_or_else(|| unusable("its layout is unusual".to_owned()))?;
+    let text = edited(&before, name, (&config, &after))
+        .ok_or_else(|| unusable("its TOML layout is not supported".to_owned()))?;
     match toml::from_str::<Config>(&text) {
         Ok(read_back) if read_back == after => {}
-        Ok(_) => return Err(unusable("its layout is unusual".to_owned())),
+        Ok(_) => return Err(unusable("its TOML layout is not supported".to_owned())),
         Err(error) => return Err(unusable(error.to_string())),
     }
     replace(path, &text).map_err(io)?;

@@ -79,8 +79,8 @@ mod tests {
         assert_eq!(after("a", "a b c", "a"), "a b c");
         assert_eq!(after("a b c", "a c", "a"), "a c");
         assert_eq!(after("b a", "a b", "b"), "b a", "nothing new, nothing moved");
-        assert_eq!(after("a b c", "a b c", "c"), "c a b", "who answers comes first");
-        assert_eq!(after("tunnel", "a b", "tunnel"), "tunnel a b", "the way that works stays");
+        assert_eq!(after("a b c", "a b c", "c"), "c a b", "the responding server comes first");
+        assert_eq!(after("tunnel", "a b", "tunnel"), "tunnel a b", "the working address is kept");
         assert_eq!(after("a b", "a b", "https://by-hand"), "a b");
     }
 
@@ -97,10 +97,10 @@ mod tests {
             ResponseMetadata { servers: urls("https://a https://b"), ..ResponseMetadata::default() },
         );
         assert!(learn(&globals, &environment, &told, "https://a").unwrap());
-        assert!(!learn(&globals, &environment, &told, "https://a").unwrap(), "it was no news");
+        assert!(!learn(&globals, &environment, &told, "https://a").unwrap(), "nothing changed");
         assert!(
             !learn(&globals, &environment, &ResponseMetadata::default(), "https://a").unwrap(),
-            "an answer without servers teaches nothing"
+            "a response without servers changes nothing"
         );
         let config = super::super::read(&path).unwrap();
         assert_eq!((config.contexts["a"].learned.len(), &config.contexts["b"].learned), (0, &told.servers));

@@ -27,7 +27,7 @@ const IN_FOLDER: &str = "config.toml";
 /// Fails if the directory is invalid, the name is taken and `replace` is not set, or a file cannot
 /// be written.
 pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Result<(), Failure> {
-    muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("the context's name: {why}")))?;
+    muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
     let given = current(&folder.join(IN_FOLDER))?;
     Session::of_context(&given, None)?;
     // The files are named after the key's fingerprint, so that a different key is never
@@ -37,7 +37,7 @@ pub(crate) fn add(path: &Path, name: &str, folder: &Path, replace: bool) -> Resu
         Context { certificate: format!("{stem}.crt").into(), key: format!("{stem}.key").into(), ..given.clone() };
     let config = if path.exists() { read(path)? } else { Config::default() };
     if let Some(there) = config.contexts.get(name).filter(|_| !replace) {
-        let taken = Failure::new(Exit::Conflict, format!("{} has a context {name:?} already", path.display()));
+        let taken = Failure::new(Exit::Conflict, format!("{} already has a context {name:?}", path.display()));
         return if there.key == kept.key {
             Ok(())
         } else {
@@ -97,8 +97,8 @@ pub(super) fn refuse_folder_inside(path: &Path, config: &Config) -> Result<(), F
     let mut inside = fs::read_dir(files::folder_of(path)).into_iter().flatten().flatten().map(|entry| entry.path());
     let Some(folder) = inside.find(|folder| is_of_another(folder)) else { return Ok(()) };
     let folder = folder.display();
-    Err(invalid(&format!("{folder} is the folder of another fleet, so it is not clear which fleet is meant"))
-        .with_next(format!("muster context add NAME {folder}; or move that folder away")))
+    Err(invalid(&format!("{folder} holds credentials for another fleet, so the target fleet is ambiguous"))
+        .with_next(format!("muster context add NAME {folder}; or move that directory elsewhere")))
 }
 
 fn not_changed(error: &EditError) -> Failure {

@@ -83,16 +83,19 @@ impl Undo {
             _ if self.nodes.is_empty() => None,
             (None, Role::Administer) => Some((
                 NodeAction::Remove,
-                "Each machine is removed, and asks to be let in again. If kubeadm has run on it, it stays in its cluster until you reset it.",
+                "Each machine is removed and requests approval again. If kubeadm has run on it, it stays in its \
+                 cluster until you reset it.",
             )),
             (None, _) => {
                 Some((NodeAction::Lock, "Each machine is locked: its join stops. An administrator can remove it."))
             }
             (Some(NodeAction::Deny), Role::Administer) => {
-                Some((NodeAction::Remove, "The denial is forgotten, and the machine asks to be let in again."))
+                Some((NodeAction::Remove, "The denial is cleared, and the machine requests approval again."))
             }
-            (Some(NodeAction::Lock), _) => Some((NodeAction::Unlock, "It is unlocked, and goes on from where it was.")),
-            (Some(NodeAction::Unlock), _) => Some((NodeAction::Lock, "It is locked again.")),
+            (Some(NodeAction::Lock), _) => {
+                Some((NodeAction::Unlock, "The machine is unlocked and resumes where it stopped."))
+            }
+            (Some(NodeAction::Unlock), _) => Some((NodeAction::Lock, "The machine is locked again.")),
             (Some(_), _) => None,
         }
     }
@@ -138,7 +141,7 @@ pub struct Actions {
 impl Actions {
     /// Runs an action and waits for its result.
     pub(super) async fn ask(&self, action: Action) -> Result<ActionOutcome, Failure> {
-        let gone = || Failure::new(Exit::Failed, "the dashboard is ending");
+        let gone = || Failure::new(Exit::Failed, "the dashboard is shutting down");
         let (reply, answer) = oneshot::channel();
         self.queue.send(ActionRequest { action, reply }).await.map_err(|_| gone())?;
         answer.await.map_err(|_| gone())?
@@ -250,14 +253,18 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Acti
             }
             Err(failure) => {
                 if is_one {
-                    return Err(Failure { message: format!("It was not let in: {}", failure.message), ..failure });
+                    return Err(Failure {
+                        message: format!("The machine was not approved: {}", failure.message),
+                        ..failure
+                    });
                 }
                 let name = if request.name.is_empty() { &request.node } else { &request.name };
-                refused.push(format!("{name} was not let in: {}", failure.message));
+                refused.push(format!("{name} was not approved: {}", failure.message));
             }
         }
     }
-    let count = if done == 1 { "One machine was let in.".to_owned() } else { format!("{done} machines were let in.") };
+    let count =
+        if done == 1 { "One machine was approved.".to_owned() } else { format!("{done} machines were approved.") };
     Ok(ActionOutcome {
         words: [count].into_iter().filter(|_| done > 0).collect(),
         refused,
@@ -270,7 +277,7 @@ async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<Ac
     let endpoint = EnrolmentEndpoint::of(session).await?;
     let cluster = session.chosen_cluster(Some(&request.cluster)).await?;
     let (token, stored) = make_token(session, request).await?;
-    let words = format!("Token {} was made. Run this on the machine, as root:", token.id());
+    let words = format!("Token {} was created. Run this on the machine, as root:", token.id());
     let words = approval_note(&cluster, &stored).into_iter().chain([words]).collect();
     Ok(ActionOutcome { words, secret: Some(endpoint.line(&token).to_string()), ..ActionOutcome::default() })
 }

@@ -130,7 +130,7 @@ impl Board {
 }
 
 /// Returns the current time, for displaying ages.
-#[expect(clippy::disallowed_methods, reason = "ages are shown to people, nothing is decided by it")]
+#[expect(clippy::disallowed_methods, reason = "only used to display ages")]
 pub(super) fn now() -> Timestamp {
     Timestamp::now()
 }
@@ -164,7 +164,7 @@ async fn notice_silence(board: &Board) {
         sleep(AGAIN).await;
         let is_late = |at: Timestamp| now().duration_since(at) > SILENT_AFTER;
         if Some(board.look()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
-            board.is_silent(Failure::new(Exit::Unreachable, "nothing comes from any server"));
+            board.is_silent(Failure::new(Exit::Unreachable, "no response from any server"));
         }
     }
 }
@@ -279,15 +279,15 @@ impl Records {
                 let confirmed = self.confirmed.filter(|_| self.status.stale);
                 let from = confirmed.map_or_else(|| "then".to_owned(), |at| at.strftime("%F %T UTC").to_string());
                 let words = match self.is_refused {
-                    true => format!("The servers refuse this operator: what you see is from {since}."),
-                    false => format!("No server has answered since {since}: what you see is from {from}."),
+                    true => format!("The servers reject this user: the data shown is from {since}."),
+                    false => format!("No server has answered since {since}: the data shown is from {from}."),
                 };
                 Some((words, why))
             }
             None if self.status.stale => {
-                let time = self.confirmed.map(|at| format!("what you see is from {}", at.strftime("%F %T UTC")));
-                let time = time.as_deref().unwrap_or("it has not since this dashboard was opened");
-                Some((format!("No majority of the servers confirms this: {time}."), ""))
+                let time = self.confirmed.map(|at| format!("the data shown is from {}", at.strftime("%F %T UTC")));
+                let time = time.as_deref().unwrap_or("nothing was confirmed since this dashboard was opened");
+                Some((format!("The servers have no quorum: {time}."), ""))
             }
             None => None,
         }

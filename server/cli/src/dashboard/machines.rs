@@ -117,14 +117,14 @@ pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
         ("Key", node.key_fingerprint.clone()),
         ("Cluster", node.cluster.clone()),
         ("Pool", node.pool.clone()),
-        ("Let in by", node.assurance.clone()),
+        ("Approved by", node.assurance.clone()),
         ("Agent", node.agent_version.clone()),
         ("Id", node.id.clone()),
     ])
 }
 
 /// The heading shown above [`claims`].
-pub(super) const CLAIMS: &str = "What the machine says of itself";
+pub(super) const CLAIMS: &str = "Reported by the machine";
 
 /// Returns the node's self-reported facts, preflight report and certificates, as label-value rows.
 pub(super) fn claims(node: &Node) -> Vec<(&'static str, String)> {
@@ -174,7 +174,7 @@ pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
         match units.into_iter().find(|(unit, _)| left >= 2 * unit) {
             Some((unit, name)) => format!("in {} {name}", left / unit),
             None if left > 0 => "now".to_owned(),
-            None => "has ended".to_owned(),
+            None => "expired".to_owned(),
         }
     };
     all.into_iter().map(|(left, name)| (plain(name), words(left), left < 30 * DAY)).collect()
@@ -218,15 +218,15 @@ pub(super) fn outlook(records: &Records, verdict: &Verdict, cluster: &Cluster) -
     if !moving.is_empty() {
         let left = time_left(&moving, &ready, now_ms()).filter(|_| !records.is_old());
         let left = left.map(|left| format!(", about {} more at this pace", for_ms(left.max(1000))));
-        words.push(format!("{} on their way{}", moving.len(), left.unwrap_or_default()));
+        words.push(format!("{} joining{}", moving.len(), left.unwrap_or_default()));
     }
     match asking {
         0 => {}
-        1 => words.push("1 waits for a person".to_owned()),
-        _ => words.push(format!("{asking} wait for a person")),
+        1 => words.push("1 needs attention".to_owned()),
+        _ => words.push(format!("{asking} need attention")),
     }
     words.extend((away > 0).then(|| format!("{away} away")));
-    if words.is_empty() { "Nothing is under way.".to_owned() } else { words.join("; ") }
+    if words.is_empty() { "Nothing is in progress.".to_owned() } else { words.join("; ") }
 }
 
 /// Returns a predicate that matches machines that need a user's attention.
@@ -338,7 +338,7 @@ pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search
         Some(MachineState::Ready) => "Ready",
         Some(MachineState::Away) => "Away",
         Some(MachineState::Denied) => "Denied",
-        _ => "On their way",
+        _ => "Joining",
     };
     let asking = sorted(asking).into_iter().map(|node| ("Needs you", vec![node]));
     asking.chain(rows.into_iter().map(|row| (part(&row), row))).collect()

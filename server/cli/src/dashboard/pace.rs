@@ -85,7 +85,7 @@ mod tests {
         let machines: Vec<(u64, u64)> = [(0, 20), (20, 40), (40, 60)].into_iter().chain(workers).collect();
         for now in [310, 400, 440, 460, 480, 490, 498] {
             let said = estimate(&machines, now).unwrap();
-            assert!(said.abs_diff(499 - now) <= 2 + (499 - now) / 10, "{said} s were said at {now} s of 499");
+            assert!(said.abs_diff(499 - now) <= 2 + (499 - now) / 10, "estimated {said} s at {now} s of 499");
         }
     }
 

@@ -213,7 +213,7 @@ async fn show_machine(it: Visit, Path(id): Path<String>) -> Response {
     let log = if it.is_open {
         Ok(ActionOutcome::default())
     } else {
-        let silent = || Failure::new(Exit::TimedOut, "No server has sent it in time. Open this page again.");
+        let silent = || Failure::new(Exit::TimedOut, "The log request timed out. Reload this page.");
         timeout(LOG_WITHIN, it.viewer.actions.ask(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
     };
     let view = it.view();

@@ -38,7 +38,8 @@ impl SignIn {
     pub(super) fn new(port: u16, board: Board, actions: Actions) -> Result<Self, Failure> {
         let secret = || {
             let mut bytes = [0; SECRET_BYTES];
-            aws_lc_rs::rand::fill(&mut bytes).map_err(|_| Failure::new(Exit::Failed, "no randomness is to be had"))?;
+            aws_lc_rs::rand::fill(&mut bytes)
+                .map_err(|_| Failure::new(Exit::Failed, "the system's random number generator failed"))?;
             Ok::<_, Failure>(hex::encode(bytes))
         };
         // A browser sends a cookie to every port of its host (RFC 6265, 8.5), so the host gets a

@@ -55,8 +55,8 @@ pub(super) fn refuse_early(is_dumb: bool) -> Result<(), Failure> {
     if !is_dumb && stdin().is_terminal() && stdout().is_terminal() {
         return Ok(());
     }
-    Err(Failure::new(Exit::Usage, "the dashboard needs a terminal that can move its cursor, and this is none")
-        .with_next("muster dashboard --web shows the same in a browser, muster status in a few lines"))
+    Err(Failure::new(Exit::Usage, "the dashboard needs an interactive terminal with cursor control")
+        .with_next("use muster dashboard --web in a browser, or muster status for a summary"))
 }
 
 fn broken(error: io::Error) -> Failure {
@@ -75,7 +75,7 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
         tokio::select! {
             ended = show(&mut terminal, &board, &actions, colour) => ended,
             // These tasks end only by a panic, whose hook has already restored the terminal.
-            _ = kept => Err(Failure::new(Exit::Failed, "the dashboard has lost its view of the fleet")),
+            _ = kept => Err(Failure::new(Exit::Failed, "the dashboard's watch task ended unexpectedly")),
             _ = done => Err(Failure::new(Exit::Failed, "the dashboard can no longer fetch logs")),
         }
     });

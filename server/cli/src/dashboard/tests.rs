@@ -367,11 +367,11 @@ async fn machine_page_loads_when_log_request_times_out() {
     let pages = mk_open().await;
     add(&pages.board, [mk_node(1, "Ready")]);
     let (status, _, text) = pages.get("/machine/000001").await;
-    assert!(status == 200 && text.contains("No server has sent it in time"), "{text}");
+    assert!(status == 200 && text.contains("The log request timed out"), "{text}");
     let refresh =
         Request::get("/machine/000001").header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, "\"\"");
     let (status, _, text) = pages.ask(refresh, String::new()).await;
-    assert!(status == 200 && !text.contains("in time"), "the log is not asked for again: {text}");
+    assert!(status == 200 && !text.contains("request timed out"), "the log is not asked for again: {text}");
 }
 
 #[tokio::test]

@@ -141,7 +141,7 @@ impl Picture {
     pub(super) fn caption(&self) -> String {
         match self.rows.len() {
             shown if shown < self.all => {
-                format!("{shown} of {} machines: of each pool the quickest, the slowest, and some between", self.all)
+                format!("{shown} of {} machines: each pool's fastest, slowest and some in between", self.all)
             }
             _ => String::new(),
         }

@@ -123,7 +123,7 @@ async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp)
     if let Some(session) = &session {
         lists(&mut fleet, session).await;
         if fleet.clusters.len() > ENDPOINTS_MAX {
-            let why = format!("only those of the first {ENDPOINTS_MAX} clusters were tried");
+            let why = format!("only the first {ENDPOINTS_MAX} clusters' endpoints were probed");
             fleet.unseen.push(Unseen { about: "endpoints", why });
         }
         let clusters = fleet.clusters.iter().take(ENDPOINTS_MAX);

@@ -45,8 +45,9 @@ impl Fleet {
     /// verdict.
     fn authority(&self, end: &CertificateExpiry) -> Option<Finding> {
         let left = self.left_s(end.not_after.as_ref()).filter(|left| *left < AUTHORITY_SOON_S)?;
-        let why = "servers renew it a year before its end, and did not; after its end nobody trusts what it signed";
-        let fix = "muster events names what keeps them from it; muster authority rotate makes another one";
+        let why = "the servers should have renewed it a year before expiry; once it expires, the certificates it signed \
+             are rejected";
+        let fix = "muster events shows what blocks the renewal; muster authority rotate creates a new CA";
         let what = format!("{} {}", end.name, ends(left));
         end.name.starts_with("fleet/").then(|| Finding::problem("certificates", what, why, fix))
     }
@@ -55,30 +56,30 @@ impl Fleet {
         let given = cluster.credentials.as_ref()?;
         let left = self.left_s(given.not_after.as_ref()).filter(|left| *left < CREDENTIALS_SOON_S)?;
         let name = cluster_name(cluster);
-        let what = format!("the certificate by which Muster reaches {name} {}", ends(left));
+        let what = format!("Muster's client certificate for {name} {}", ends(left));
         let fix = format!("muster cluster credentials {name} --kubeconfig FILE");
-        Some(Finding::warning("certificates", what, "after that no machine joins that cluster", fix))
+        Some(Finding::warning("certificates", what, "after it expires, no machine can join that cluster", fix))
     }
 }
 
 fn ends(left_s: i64) -> String {
-    if left_s <= 0 { "has run out".to_owned() } else { format!("ends in {}", span(left_s.unsigned_abs())) }
+    if left_s <= 0 { "has expired".to_owned() } else { format!("expires in {}", span(left_s.unsigned_abs())) }
 }
 
 /// Returns a finding if a cluster's endpoint is unusable from this machine. The result may differ
 /// on the cluster's own machines.
 fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
     let Endpoint { cluster, host, port, initialised, reached } = endpoint;
-    let why = "each machine of the cluster finds its API there, now and whenever it joins";
+    let why = "every machine uses this endpoint to join the cluster and to reach its API";
     let about = format!("the endpoint of {cluster}, {host}:{port},");
-    let record = format!("make a DNS record for {host} that leads to the control planes or their load balancer");
+    let record = format!("create a DNS record for {host} that points to the control planes or their load balancer");
     match &reached.connection {
         Connection::NoAddress(reason) => {
             let what = format!("{about} does not resolve here: {reason}");
             Some(Finding { severity: Severity::Warning, ..Finding::problem("clusters", what, why, record) })
         }
         _ if reached.addresses.iter().all(IpAddr::is_loopback) => {
-            let what = format!("{about} leads to loopback: each machine would look for the API on itself");
+            let what = format!("{about} resolves to loopback: each machine would look for the API on itself");
             Some(Finding::warning("clusters", what, why, record))
         }
         Connection::Accepted => None,
@@ -87,7 +88,8 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
         connection => {
             let addresses: Vec<String> = reached.addresses.iter().map(ToString::to_string).collect();
             let what = format!("{about} does not answer here at {}: {connection}", addresses.join(", "));
-            let fix = "see that the load balancer or virtual address runs and leads to a control plane: muster get nodes --role control-plane";
+            let fix = "check that the load balancer or virtual IP is up and forwards to a control plane: muster get \
+                 nodes --role control-plane";
             Some(Finding::warning("clusters", what, why, fix))
         }
     }

@@ -147,15 +147,14 @@ impl Fleet {
         let mut findings = Vec::new();
         let left = self.operator.certificate_end.map(|end| end.as_second() - self.now.as_second());
         if let Some(left) = left.filter(|left| *left < OPERATOR_SOON_S) {
-            let what = format!("your certificate ends in {}", span(left.unsigned_abs()));
-            let why =
-                "after its end no server takes you for an operator; other commands renew it long before, if they can";
+            let what = format!("your certificate expires in {}", span(left.unsigned_abs()));
+            let why = "servers reject an expired certificate; other commands normally renew it long before then";
             findings.push(Finding::warning("context", what, why, "muster operator renew"));
         }
         if self.operator.key_is_open {
             let key = self.operator.key.display();
             let what = format!("others on this machine can read {key}");
-            let why = "whoever has it commands the fleet in your name";
+            let why = "anyone with this key can act as you in the fleet";
             findings.push(Finding::problem("context", what, why, format!("chmod 600 {key}")));
         }
         findings
@@ -173,8 +172,8 @@ impl Fleet {
             return None;
         }
         if server.state() == ServerState::Approved {
-            let why = "until it has started it takes nothing off the others";
-            let what = format!("{name} was let in: {}", server.message);
+            let why = "it takes no load off the other servers until it has started";
+            let what = format!("{name} was approved: {}", server.message);
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
         }
         let is_learner = server.role == "learner";
@@ -200,9 +199,9 @@ impl Fleet {
             return Some(Finding::problem("servers", format!("{name}: {connection}"), matters, start(connection)));
         }
         if let Some(connection) = connection.filter(|connection| !is_learner && **connection != Connection::Accepted) {
-            let what = format!("{name} works, and this machine does not reach it: {connection}");
+            let what = format!("{name} is running but unreachable from this machine: {connection}");
             let why = "commands from here can't use it when another server is lost";
-            let fix = "open its port for operators (9445) to this machine, or mend its address: [server] advertise";
+            let fix = "open its admin API port (9445) to this machine, or correct its address: [server] advertise";
             return Some(Finding::warning("servers", what, why, fix));
         }
         (!server.message.is_empty() && server.state() != ServerState::Promoting).then(|| {
@@ -210,7 +209,7 @@ impl Fleet {
             Finding::warning(
                 "servers",
                 format!("{name}: {}", server.message),
-                "a fleet is as safe as its servers agree",
+                "the fleet is only safe while its servers agree",
                 fix,
             )
         })
@@ -222,9 +221,9 @@ impl Fleet {
             servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &asked.url))
         };
         self.asked.iter().filter(move |asked| !is_known(asked) && asked.answer.is_err()).map(|asked| {
-            let what = format!("the context names {}, and the fleet has no server there", asked.url);
-            let why = "each command that begins there waits for nothing";
-            Finding::warning("context", what, why, "take it out of `servers` in ~/.config/muster/config.toml")
+            let what = format!("the context lists {}, but the fleet has no server there", asked.url);
+            let why = "every command that tries this address first is delayed";
+            Finding::warning("context", what, why, "remove it from `servers` in ~/.config/muster/config.toml")
         })
     }
 
@@ -232,7 +231,7 @@ impl Fleet {
         let ahead = self.now.as_second() - status.server_time.as_ref()?.seconds;
         let side = if ahead > 0 { "ahead of" } else { "behind" };
         let what = format!("this machine's clock is {} {side} the fleet's time", span(ahead.unsigned_abs()));
-        let why = "certificates that are good look expired, or not valid yet";
+        let why = "valid certificates can appear expired or not yet valid";
         let fix = "timedatectl set-ntp true, or set it by hand";
         (ahead.abs() > CLOCK_OFF_S).then(|| Finding::warning("clock", what, why, fix))
     }
@@ -247,22 +246,28 @@ impl Fleet {
         if servers.len() > 1 {
             let each = servers.iter().map(|(version, ids)| format!("{version} (server {})", some_of(ids)));
             let what = format!("servers run different versions: {}", each.collect::<Vec<_>>().join(", "));
-            let why = "they may work so for as long as it takes, and what is new waits for the end of the upgrade";
-            let fix = "upgrade the others, one after the other and the leader last, or go back: docs/upgrades.md";
+            let why = "mixed versions are supported, but new features are unavailable until the upgrade is finished";
+            let fix = "upgrade the others, one at a time and the leader last, or roll back: docs/upgrades.md";
             findings.push(Finding::warning("versions", what, why, fix));
         }
         if !servers.is_empty() && !servers.contains_key(own.as_str()) {
-            let what = format!("this program is version {own}, and no server is");
-            let fix = "install the program of the servers here";
-            findings.push(Finding::warning("versions", what, "it may not know what they answer", fix));
+            let what = format!("this binary is version {own}, which no server runs");
+            let fix = "install the servers' version on this machine";
+            findings.push(Finding::warning("versions", what, "it may not understand their responses", fix));
         }
         let is_other =
             |node: &&Node| !node.agent_version.is_empty() && !servers.contains_key(node.agent_version.as_str());
         let others: Vec<String> = self.nodes.iter().filter(is_other).map(|node| label(node).to_owned()).collect();
         if !servers.is_empty() && !others.is_empty() {
-            let what = format!("agents of another version than the servers: {}", some_of(&others));
-            let fix = "put the agent of the servers' release on those machines, then: systemctl restart muster-agent";
-            findings.push(Finding::warning("versions", what, "it may not know a step that the servers ask of it", fix));
+            let what = format!("agents with a different version than the servers: {}", some_of(&others));
+            let fix =
+                "install the agent from the servers' release on those machines, then: systemctl restart muster-agent";
+            findings.push(Finding::warning(
+                "versions",
+                what,
+                "these agents may not support a step that the servers request",
+                fix,
+            ));
         }
         findings
     }
@@ -275,7 +280,7 @@ impl Fleet {
             return diagnosis.saw("backups", None);
         }
         if !self.events.first().is_some_and(|first| first.sequence <= 1 || age(first) > BACKUP_S) {
-            return diagnosis.not_seen("backups", "the events that are kept do not go back 30 days");
+            return diagnosis.not_seen("backups", "the retained events do not cover the last 30 days");
         }
         let why = "if most servers are lost, the keys of all clusters are lost with them";
         let fix = "muster backup FILE --key-file KEY; keep both apart from the servers";
@@ -284,7 +289,7 @@ impl Fleet {
 }
 
 /// The impact of losing a voter.
-const LOST: &str = "the fleet stops when no majority of its voters is left";
+const LOST: &str = "the fleet stops if its voters lose quorum";
 /// The impact of losing a learner.
 const LOST_LEARNER: &str = "it cannot be promoted until it has caught up";
 
@@ -292,10 +297,10 @@ const LOST_LEARNER: &str = "it cannot be promoted until it has caught up";
 fn start(connection: &Connection) -> &'static str {
     match connection {
         Connection::Accepted | Connection::Refused => {
-            "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended"
+            "on its host: systemctl start muster; journalctl -u muster -n 50 shows why it exited"
         }
         Connection::NoAnswer | Connection::NoRoute(_) | Connection::NoAddress(_) => {
-            "start its host, and see that no firewall drops port 9445; or its address is old: --server URL"
+            "start its host and check that no firewall blocks port 9445; if its address has changed: --server URL"
         }
     }
 }
@@ -337,5 +342,5 @@ fn full_queue(status: &Status) -> Option<Finding> {
     let what = format!("the queue is full for machines from {}", some_of(&status.full_networks));
     let prefix = if first.contains(':') { "/64" } else { "" };
     let fix = format!("approve those that are yours, or: muster node remove --waiting --from {first}{prefix}");
-    Some(Finding::warning("machines", what, "no more of them are listed until some have gone", fix))
+    Some(Finding::warning("machines", what, "further machines are rejected until some are approved or removed", fix))
 }

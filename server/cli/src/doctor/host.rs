@@ -66,11 +66,11 @@ impl HostRole {
 impl fmt::Display for HostRole {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Self::Operator => "an operator's machine, without a server",
+            Self::Operator => "a client machine, without a server",
             Self::Server => "a server",
             Self::NewServer => "a server before its first start",
-            Self::StoppedServer => "a server that does not run",
-            Self::RunningServer => "a server that runs",
+            Self::StoppedServer => "a stopped server",
+            Self::RunningServer => "a running server",
         })
     }
 }
@@ -163,12 +163,14 @@ pub(super) fn judge(look: &HostLook, answers: &HostAnswers, diagnosis: &mut Diag
     let host = match look {
         HostLook::Server(host) => host,
         HostLook::NoServer => {
-            let why = "no server has data here; before the first start of one: muster doctor --settings FILE";
+            let why =
+                "no server has data here; to check a server before its first start: muster doctor --settings FILE";
             return diagnosis.not_seen("this host", why);
         }
         HostLook::BadSettings(why) => {
-            let fix = "mend that file, or name another one; muster serve --print-config shows all settings";
-            let finding = Finding::problem("settings", why.clone(), "muster serve does not start with them", fix);
+            let fix = "fix that file, or specify another one; muster serve --print-config shows all settings";
+            let finding =
+                Finding::problem("settings", why.clone(), "muster serve does not start with these settings", fix);
             return diagnosis.saw("settings", [finding]);
         }
         HostLook::HiddenSettings(why) => return diagnosis.not_seen("this host", format!("{why}; {AS_SERVER}")),
@@ -182,11 +184,13 @@ pub(super) fn judge(look: &HostLook, answers: &HostAnswers, diagnosis: &mut Diag
     if let Err(why) = &host.disk.sync {
         diagnosis.not_seen("the disk's speed", why.clone());
     }
-    diagnosis.saw("the name that others are told", name(host, &answers.advertised));
+    diagnosis.saw("advertised name", name(host, &answers.advertised));
     open_files(host, answers.metrics.as_deref(), diagnosis);
     match host.clock_is_set {
         Some(is_set) => diagnosis.saw("time server", (!is_set).then(clock)),
-        None => diagnosis.not_seen("time server", "timedatectl does not say whether one sets this host's clock"),
+        None => {
+            diagnosis.not_seen("time server", "timedatectl does not report whether this host's clock is synchronized")
+        }
     }
 }
 
@@ -194,7 +198,7 @@ fn clock() -> Finding {
     Finding::warning(
         "clock",
         "no time server sets this host's clock",
-        "certificates and tokens live for hours: a clock that drifts has its host refused",
+        "certificates and tokens are valid for only hours, so a host whose clock drifts gets rejected",
         "timedatectl set-ntp true, or run chrony",
     )
 }
@@ -205,49 +209,49 @@ fn health(line: &str) -> Option<Finding> {
     let (about, matters, fix) = match check {
         "seal" => (
             "seal key",
-            "without its seal key a server opens no secret, and serves nobody",
-            "put the key back where [seal] of its settings says; the server goes on by itself",
+            "without its seal key a server cannot decrypt secrets or serve requests",
+            "restore the key to the location set in [seal]; the server resumes automatically",
         ),
         "leader" | "majority" | "start" => (
             "quorum",
-            "without a majority of the voters nothing can be changed, and no machine joins",
-            "start the other servers (systemctl start muster); muster server list --stale names them; if most are lost for good: muster storage \
-             lead-alone",
+            "without quorum nothing can be changed and no machine can join",
+            "start the other servers (systemctl start muster); muster server list --stale lists them; if most are \
+             lost for good: muster storage lead-alone",
         ),
         "clock" => (
             "clock",
-            "others refuse certificates by their dates, and this server theirs",
+            "with a wrong clock, this server and its peers reject each other's certificates",
             "timedatectl set-ntp true, or set it by hand",
         ),
         "certificate" => (
             "certificates",
-            "other servers do not speak to one whose certificate has run out",
-            "open port 9446 to the other servers: any voter gives it another one",
+            "other servers reject a server whose certificate has expired",
+            "open port 9446 to the other servers: any voter can issue a new certificate",
         ),
         _ => (
             "server",
-            "this server is not ready for work",
-            "if it stays so for a minute: systemctl restart muster; journalctl -u muster -n 50 has the reason",
+            "this server is not ready",
+            "if this lasts more than a minute: systemctl restart muster; journalctl -u muster -n 50 has the reason",
         ),
     };
-    Some(Finding::problem(about, format!("the server on this host says: {why}"), matters, fix))
+    Some(Finding::problem(about, format!("the server on this host reports: {why}"), matters, fix))
 }
 
 /// Checks why the local server is not running, or would fail to start.
 fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
     if host.has_data {
-        let fix = "systemctl start muster; journalctl -u muster -n 50 says why it ended";
-        let why = "machines, operators and the other servers can't use it";
-        diagnosis.findings.push(Finding::problem("server", "the server on this host does not run", why, fix));
+        let fix = "systemctl start muster; journalctl -u muster -n 50 shows why it exited";
+        let why = "machines, users and the other servers can't use it";
+        diagnosis.findings.push(Finding::problem("server", "the server on this host is not running", why, fix));
     }
     diagnosis.saw("ports", ports(host));
     diagnosis.check("data", &host.refusal, |what| {
-        let fix = "do what that sentence says, then: muster doctor";
+        let fix = "follow the instructions in that message, then: muster doctor";
         Finding::problem("data", what, "muster serve refuses to start with this data directory", fix)
     });
     if let Some(path) = &host.missing_credential {
         let path = path.display();
-        let why = "muster.service wants it, and systemd does not start the service without it";
+        let why = "muster.service requires it, and systemd does not start the service without it";
         let fix = if host.has_data {
             format!("restore the seal key from your copy: systemd-creds encrypt --name=seal-key seal.key {path}")
         } else {
@@ -256,8 +260,8 @@ fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
         return diagnosis.saw("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
     }
     diagnosis.check("seal key", &host.sealed, |what| {
-        let fix = "put the key back where [seal] of its settings says, mode 0600; with another key nothing here can be opened";
-        Finding::problem("seal key", what, "a server that starts without its seal key serves nobody", fix)
+        let fix = "restore the key to the location set in [seal], with mode 0600; no other key can decrypt this data";
+        Finding::problem("seal key", what, "a server that starts without its seal key cannot serve requests", fix)
     });
 }
 
@@ -266,26 +270,28 @@ fn ports(host: &Host) -> Vec<Finding> {
         let ports = host.ports.iter().filter(|port| port.taken == Some(kind));
         ports.map(|port| format!("{} ({})", port.address.port(), port.setting)).collect()
     };
-    let (file, matters) = (host.file.display(), "muster serve needs all of its ports, and ends at once without one");
+    let (file, matters) =
+        (host.file.display(), "muster serve needs all of its ports, and exits immediately if one is unavailable");
     let mut findings = Vec::new();
     let used = list(ErrorKind::AddrInUse);
     if !used.is_empty() {
-        let what = format!("in use by another program: port {}", used.join(", "));
+        let what = format!("in use by another process: port {}", used.join(", "));
         let fix =
-            format!("ss -ltnp shows which program; end it, or give muster another port: [server.ports] in {file}");
+            format!("ss -ltnp shows which process; stop it, or give muster another port: [server.ports] in {file}");
         findings.push(Finding::problem("ports", what, matters, fix));
     }
     let foreign = host.ports.iter().find(|port| port.taken == Some(ErrorKind::AddrNotAvailable));
     if let Some(port) = foreign {
-        let what = format!("{} is no address of this host", port.address.ip());
-        let fix =
-            format!("ip -brief address lists those there are; put one into [server] listen in {file}, or 0.0.0.0");
+        let what = format!("{} is not an address of this host", port.address.ip());
+        let fix = format!(
+            "ip -brief address lists the available addresses; put one into [server] listen in {file}, or 0.0.0.0"
+        );
         findings.push(Finding::problem("ports", what, matters, fix));
     }
     let low = list(ErrorKind::PermissionDenied);
     if !low.is_empty() {
         let what = format!("only root may listen on port {}", low.join(", "));
-        let fix = format!("take ports from 1024 on: [server.ports] in {file}");
+        let fix = format!("use ports 1024 or higher: [server.ports] in {file}");
         findings.push(Finding::problem("ports", what, matters, fix));
     }
     findings
@@ -297,23 +303,23 @@ fn disk(disk: &Disk) -> Vec<Finding> {
     match disk.kind {
         Some(DiskKind::Memory) => findings.push(Finding::problem(
             "disk",
-            format!("{folder} lies in memory"),
-            "after a reboot the fleet's log is gone, and with it every key of its clusters",
+            format!("{folder} is on an in-memory file system"),
+            "a reboot erases the Raft log, including all cluster keys",
             "put [server] data_dir on a disk",
         )),
         Some(DiskKind::Network) => findings.push(Finding::warning(
             "disk",
-            format!("{folder} lies on another machine"),
-            "when the network stalls, this server does",
-            "put [server] data_dir on a disk of this host: the other servers are its copies",
+            format!("{folder} is on a network file system"),
+            "this server stalls whenever the network does",
+            "put [server] data_dir on a local disk: the other servers already hold replicas",
         )),
         None => {}
     }
     let free = disk.free_bytes.unwrap_or(u64::MAX);
     if free < FREE_ENOUGH_BYTES {
         let what = format!("{} MiB are free for {folder}", free >> 20);
-        let matters = "a server ends at the first write that fails";
-        let fix = format!("make room (du -xh / | sort -h | tail), or put a larger disk under {folder}");
+        let matters = "the server exits on the first failed write";
+        let fix = format!("free up space (du -xh / | sort -h | tail), or put a larger disk under {folder}");
         let finding = Finding::warning("disk", what, matters, fix);
         let severity = if free < FREE_MIN_BYTES { Severity::Problem } else { finding.severity };
         findings.push(Finding { severity, ..finding });
@@ -324,8 +330,9 @@ fn disk(disk: &Disk) -> Vec<Finding> {
         findings.push(Finding::warning(
             "disk",
             format!("an fsync in {folder} takes {} ms", sync.as_millis()),
-            "every change waits for one on most servers, and a leader whose disk hangs for half a second is replaced",
-            "put data_dir on an SSD, and what writes much on another disk",
+            "every change waits for an fsync on a quorum of servers, and a leader whose disk hangs for half a \
+             second is replaced",
+            "put data_dir on an SSD, and write-heavy workloads on another disk",
         ));
     }
     findings
@@ -334,17 +341,16 @@ fn disk(disk: &Disk) -> Vec<Finding> {
 /// Checks that the advertised name resolves, and not only to loopback.
 fn name(host: &Host, leads_to: &Result<Vec<IpAddr>, String>) -> Option<Finding> {
     let (name, file) = (&host.advertised, host.file.display());
-    let matters = "machines, operators and other servers are told to reach this server there";
+    let matters = "machines, users and other servers connect to this server by that name";
     match leads_to {
         Err(why) => Some(Finding::problem(
             "name",
             format!("{name} does not resolve: {why}"),
             matters,
-            format!("make a DNS record for it, or put an address into [server] advertise in {file}"),
+            format!("create a DNS record for it, or put an address into [server] advertise in {file}"),
         )),
         Ok(addresses) if addresses.iter().all(IpAddr::is_loopback) => {
-            let what =
-                format!("others can't reach {name}: it leads back to the host that asks, as a loopback address does");
+            let what = format!("others can't reach {name}: it resolves to a loopback address");
             let fix = format!(
                 "put a name or address that others reach into [server] advertise in {file}; see /etc/hosts, too"
             );
@@ -358,11 +364,11 @@ fn open_files(host: &Host, metrics: Option<&str>, diagnosis: &mut Diagnosis) {
     let figure = |name: &str| metrics?.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
     let warning = |what: String| {
         let fix = "LimitNOFILE=131072 in its unit (systemctl edit muster), or ulimit -n 65536 before muster serve";
-        let why = "each attached agent takes one; without any left, machines are turned away";
+        let why = "each connected agent uses a file descriptor; when none are left, machines cannot connect";
         Finding::warning("open files", what, why, fix)
     };
     if let (Some(open), Some(max)) = (figure("process_open_fds"), figure("process_max_fds")) {
-        let finding = warning(format!("the server has {open} files open, and may have {max}"));
+        let finding = warning(format!("the server has {open} open files, with a limit of {max}"));
         let finding = match (open > 0.8 * max, max < 4096.0) {
             (true, _) => Some(Finding { severity: Severity::Problem, ..finding }),
             (false, true) => Some(finding),
@@ -370,7 +376,7 @@ fn open_files(host: &Host, metrics: Option<&str>, diagnosis: &mut Diagnosis) {
         };
         diagnosis.saw("open files", finding);
     } else if let Some(max) = host.open_files.filter(|_| metrics.is_none()) {
-        let what = format!("a server that is started from here may have {max} files open");
+        let what = format!("a server started from this shell is limited to {max} open files");
         diagnosis.saw("open files", (max < OPEN_FILES_ENOUGH).then(|| warning(what)));
     }
 }

@@ -105,16 +105,17 @@ fn unreachable_server_is_reported_with_fix() {
         "servers",
         Problem,
         &format!("{name} does not answer"),
-        "systemctl start muster; journalctl -u muster -n 50 says why it ended; if it runs, open port 9446 between the servers; if it is lost for good: muster server remove 2",
+        "systemctl start muster; journalctl -u muster -n 50 shows why it exited; if it runs, open port 9446 \
+         between the servers; if it is lost for good: muster server remove 2",
     );
-    assert!(found(lost(Connection::Refused))[0].why.contains("From here: its host answers, and nothing listens"));
+    assert!(found(lost(Connection::Refused))[0].why.contains("From here: the host is up, but nothing listens"));
     assert!(found(lost(Connection::NoAnswer))[0].why.contains("From here: the host is down"));
     check(
         lost(Connection::Refused),
         "quorum",
         Warning,
-        "2 of 3 voters answer: if one more is lost",
-        "bring the lost ones back",
+        "2 of 3 voters are reachable: if one more is lost",
+        "restore the lost voters",
     );
     let cut_off = |fleet: &mut Fleet| servers(fleet)[1].set_state(ServerState::Unreachable);
     check(cut_off, "servers", Problem, &format!("{name} does not answer"), "port 9446");
@@ -124,7 +125,7 @@ fn unreachable_server_is_reported_with_fix() {
         behind_a_firewall,
         "servers",
         Warning,
-        &format!("{name} works, and this machine does not reach it"),
+        &format!("{name} is running but unreachable from this machine"),
         "(9445)",
     );
 }
@@ -133,7 +134,13 @@ fn unreachable_server_is_reported_with_fix() {
 fn sealed_skewed_and_pending_servers_are_reported() {
     let sealed =
         |fleet: &mut Fleet| fleet.asked[2].answer = Err(Failure::sealed("the server is sealed: no key".into()));
-    check(sealed, "servers", Problem, "server 3 (192.0.2.3:9446) refuses: the server is sealed", "seal key back");
+    check(
+        sealed,
+        "servers",
+        Problem,
+        "server 3 (192.0.2.3:9446) refuses: the server is sealed",
+        "restore the server's seal key",
+    );
     let wrong_clock = |fleet: &mut Fleet| servers(fleet)[2].message = "its clock is 5 min behind: set it".into();
     check(wrong_clock, "servers", Warning, "server 3 (192.0.2.3:9446): its clock is", "muster describe server 3");
     let asks = |fleet: &mut Fleet| {
@@ -143,20 +150,20 @@ fn sealed_skewed_and_pending_servers_are_reported() {
     };
     check(asks, "servers", Warning, "server 4 (192.0.2.4:9446) asks to join", "muster server approve 4");
     let let_in = |fleet: &mut Fleet| servers(fleet).push(mk_server(4, "Approved"));
-    check(let_in, "servers", Warning, "server 4 (192.0.2.4:9446) was let in", "systemctl start muster");
+    check(let_in, "servers", Warning, "server 4 (192.0.2.4:9446) was approved", "systemctl start muster");
 }
 
 #[test]
 fn lost_quorum_or_total_outage_is_reported_first() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
-    check(cut_off, "quorum", Problem, "no majority of the servers answers", "muster storage lead-alone");
+    check(cut_off, "quorum", Problem, "the servers have no quorum", "muster storage lead-alone");
     let all_off = |fleet: &mut Fleet| {
         fleet.status = None;
         (0..3).for_each(|at| ask_in_vain(fleet, at, Connection::Refused));
     };
     check(all_off, "servers", Problem, "no server answers", "systemctl start");
     let each = found(all_off);
-    assert!(each.len() == 4 && each[1].what.starts_with("https://192.0.2.1:9445: its host answers, and nothing"));
+    assert!(each.len() == 4 && each[1].what.starts_with("https://192.0.2.1:9445: the host is up, but nothing"));
 }
 
 #[test]
@@ -164,7 +171,7 @@ fn version_and_clock_skew_produce_warnings() {
     let upgraded = |fleet: &mut Fleet| servers(fleet)[0].version = "9.0.0".into();
     check(upgraded, "versions", Warning, "servers run different versions: ", "the leader last");
     let old = |fleet: &mut Fleet| servers(fleet).iter_mut().for_each(|server| server.version = "9.0.0".into());
-    check(old, "versions", Warning, "this program is version ", "install the program of the servers");
+    check(old, "versions", Warning, "this binary is version ", "install the servers' version");
     let agent = |fleet: &mut Fleet| {
         fleet.nodes = vec![Node { name: "w1".into(), agent_version: "0.0.1".into(), ..Node::default() }];
     };
@@ -172,7 +179,7 @@ fn version_and_clock_skew_produce_warnings() {
         agent,
         "versions",
         Warning,
-        "agents of another version than the servers: w1",
+        "agents with a different version than the servers: w1",
         "systemctl restart muster-agent",
     );
     let late = |fleet: &mut Fleet| fleet.now = Timestamp::from_second(noon().as_second() - 3600).unwrap();
@@ -194,26 +201,20 @@ fn expiring_certificates_are_reported_in_advance() {
         (of_prod(condition::Status::True, "CAExpiresSoon"), of_prod(condition::Status::False, "CAExpired"));
     check(soon, "certificates", Warning, "a CA of prod is going to expire", "Manual Rotation");
     check(expired, "certificates", Problem, "a CA of prod has expired", "Manual Rotation");
-    check(authority("fleet/root", 90), "certificates", Problem, "fleet/root ends in 90d", "muster authority rotate");
+    check(authority("fleet/root", 90), "certificates", Problem, "fleet/root expires in 90d", "muster authority rotate");
     assert_eq!(found(of_prod(condition::Status::True, "Valid")), []);
     let own = |fleet: &mut Fleet| {
         fleet.operator.certificate_end = Some(Timestamp::from_second(in_days(9).unwrap().seconds).unwrap());
         fleet.operator.key_is_open = true;
         fleet.operator.key = "/k".into();
     };
-    check(own, "context", Warning, "your certificate ends in 9d", "muster operator renew");
+    check(own, "context", Warning, "your certificate expires in 9d", "muster operator renew");
     assert_eq!(found(own)[1].fix, "chmod 600 /k");
     let given = ClusterCredentials { not_after: in_days(9), ..ClusterCredentials::default() };
     let cluster = |fleet: &mut Fleet| {
         fleet.clusters = vec![Cluster { id: "c1".into(), credentials: Some(given), ..Cluster::default() }];
     };
-    check(
-        cluster,
-        "certificates",
-        Warning,
-        "the certificate by which Muster reaches c1 ends in 9d",
-        "--kubeconfig FILE",
-    );
+    check(cluster, "certificates", Warning, "Muster's client certificate for c1 expires in 9d", "--kubeconfig FILE");
 }
 
 #[test]
@@ -234,7 +235,7 @@ fn cluster_endpoint_must_resolve_and_respond_once_initialized() {
         "DNS record for k8s.prod",
     );
     let own = endpoint(false, Connection::Refused, "127.0.1.1");
-    check(own, "clusters", Warning, &format!("{name} leads to loopback"), "DNS record");
+    check(own, "clusters", Warning, &format!("{name} resolves to loopback"), "DNS record");
     let silent = endpoint(true, Connection::NoAnswer, "192.0.2.7");
     check(silent, "clusters", Warning, &format!("{name} does not answer here at 192.0.2.7"), "load balancer");
     assert_eq!(found(endpoint(false, Connection::NoAnswer, "192.0.2.7")), [], "nobody is there yet");
@@ -278,7 +279,7 @@ fn unhealthy_conditions_etcd_members_and_machines_are_reported() {
         (stuck, Problem, "w1 makes no progress for 24h", "muster describe node w1"),
         (pending, Warning, "w1 waits for approval", "muster node approve n1"),
         (unfit, Problem, "w1 is not fit to join", "muster-agent preflight"),
-        (away, Problem, "w1 is away for 2d", "systemctl restart muster-agent"),
+        (away, Problem, "w1 is disconnected for 2d", "systemctl restart muster-agent"),
     ] {
         check(|fleet| fleet.nodes = vec![node], "machines", severity, what, fix);
     }
@@ -320,8 +321,8 @@ fn report_shows_cause_and_fix_and_escapes_control_characters() {
     };
     assert_eq!(
         diagnosis.render(),
-        "This host: a server before its first start.\n\nPROBLEM  disk: full\\u{1b}[2J\n   why:  it ends\n   fix:  make room\n\nProblems: 1. Warnings: 0.\nLooked at: disk, clock.\n\
-         Not looked at: fleet: no context"
+        "This host: a server before its first start.\n\nPROBLEM  disk: full\\u{1b}[2J\n   why:  it ends\n   fix:  \
+         make room\n\nProblems: 1. Warnings: 0.\nChecked: disk, clock.\nNot checked: fleet: no context"
     );
     diagnosis.findings.clear();
     assert!(diagnosis.render().contains("\n\nNothing is wrong.\n"));
@@ -355,9 +356,7 @@ async fn unusable_client_credentials_are_not_blamed_on_servers() {
     std::fs::write(folder.path().join("a.crt"), pem).unwrap();
     let globals = Globals { config: Some(config), ..Globals::default() };
     let in_two_years = Timestamp::from_second(in_days(730).unwrap().seconds).unwrap();
-    for (now, what) in
-        [(noon(), "cannot read the operator's key: "), (in_two_years, "this operator's certificate has run out")]
-    {
+    for (now, what) in [(noon(), "cannot read the client key: "), (in_two_years, "the client certificate expired")] {
         let answers = ask_all(&HostLook::NoServer, &globals, &Environment::default(), now).await;
         let diagnosis = Diagnosis::of(&HostLook::NoServer, &answers);
         let [finding] = diagnosis.findings.as_slice() else { panic!("{:?}", diagnosis.findings) };

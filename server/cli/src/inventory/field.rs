@@ -39,21 +39,27 @@ fn separators_mac_formats_and_cidr_addresses_are_accepted() {
 #[test]
 fn invalid_inventories_give_helpful_errors_without_leaking_secrets() {
     for (text, why) in [
-        ("name,mac\nn1,52:54:00:12:34:17\nn2,52:54:00:12:34:17\n", "line 3: n2 has the marks of n1 in line 2"),
+        (
+            "name,mac\nn1,52:54:00:12:34:17\nn2,52:54:00:12:34:17\n",
+            "line 3: n2 has the same hardware identifiers as n1 in line 2",
+        ),
         ("name,mac\r\nn1,52:54:00:12:34:17\r\n\r\nN1,52:54:00:12:34:19\r\n", "line 4: the name n1 is in line 2"),
-        ("Kiste;MAC;Ort\nn1;525400123417;r7\n", "call one of these \"name\": Kiste, MAC, Ort"),
-        ("name,Karte,BMC MAC\nn1,525400123417,525400123418\n", "call that so: BMC MAC, Karte"),
-        ("name;mac\nn1;5,254E+11\n", "line 2: column mac: a spreadsheet has made the number"),
+        ("Kiste;MAC;Ort\nn1;525400123417;r7\n", "rename one of these to \"name\": Kiste, MAC, Ort"),
+        ("name,Karte,BMC MAC\nn1,525400123417,525400123418\n", "rename it accordingly: BMC MAC, Karte"),
+        ("name;mac\nn1;5,254E+11\n", "line 2: column mac: a spreadsheet converted the value to the number"),
         ("name,serial\nn1,1.23457E+11\n", "format the column as text"),
-        ("name,MAC Address\nn1,1122334455\n", "column MAC Address: \"1122334455\" is no MAC address; write it like"),
-        ("name,mac,ip\nn1,525400123417,192.0.2\n", "column ip: \"192.0.2\" is no IP address"),
-        ("name,mac\nn1,525400123417,525400123418\n", "line 2: it has more cells"),
-        ("name,serial\nn1,To Be Filled By O.E.M.\n", "which machine n1 is"),
+        (
+            "name,MAC Address\nn1,1122334455\n",
+            "column MAC Address: \"1122334455\" is not a MAC address; use the format",
+        ),
+        ("name,mac,ip\nn1,525400123417,192.0.2\n", "column ip: \"192.0.2\" is not an IP address"),
+        ("name,mac\nn1,525400123417,525400123418\n", "line 2: the row has more cells"),
+        ("name,serial\nn1,To Be Filled By O.E.M.\n", "no hardware identifier for n1"),
         ("[workers]\nnode[01:20]\n", "ansible-inventory"),
         ("[workers]\n192.0.2.27\n", "a node needs a name"),
         (
             "{\"nodes\": [{\"pm_password\": \"canary\", \"mac\": [\"525400123417\"]}]}",
-            "call that \"name\": pm_password",
+            "rename it to \"name\": pm_password",
         ),
         ("nodes:\n- name: n1\n  password: \"canary\n", "YAML at line"),
         ("n1,root,canary\n", "must name the columns"),

@@ -31,7 +31,7 @@ pub(super) struct Record {
 /// Returns a message if the file is in a binary spreadsheet format such as XLSX or XLS.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
     if let [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] = bytes {
-        return Err("it is a spreadsheet's own file: save the sheet as CSV, and import that".to_owned());
+        return Err("binary spreadsheet formats are not supported: save the sheet as CSV, and import that".to_owned());
     }
     Ok(muster_common::text::read(bytes))
 }
@@ -45,7 +45,7 @@ pub(super) fn records(text: &str) -> Result<Vec<Record>, String> {
     let has_variables = first.split_once('=').is_some_and(|(head, _)| head.contains(' ') && is_word(head));
     let documents: Vec<Value> = if first.starts_with(['{', '[']) && group(first).is_none() {
         let all = serde_json::Deserializer::from_str(&text).into_iter().collect::<Result<_, _>>();
-        all.map_err(|error| format!("it can't be read as JSON at line {}", error.line()))?
+        all.map_err(|error| format!("invalid JSON at line {}", error.line()))?
     } else if first == "---"
         || first.starts_with("- ")
         || (is_key && !first.starts_with(';') && !first.ends_with([';', ',']))
@@ -53,7 +53,7 @@ pub(super) fn records(text: &str) -> Result<Vec<Record>, String> {
         let options = serde_saphyr::options! { with_snippet: false, strict_booleans: true };
         serde_saphyr::from_multiple_with_options(&text, options).map_err(|error| {
             let line = error.location().map(|at| format!(" at line {}", at.line())).unwrap_or_default();
-            format!("it can't be read as YAML{line}")
+            format!("invalid YAML{line}")
         })?
     } else if has_variables || group(first).is_some() || lines.any(|line| group(line).is_some()) {
         return Ok(of_ini(&text).records());
@@ -79,17 +79,17 @@ fn of_table(text: &str) -> Result<Vec<Record>, String> {
         (known(row).contains(&Meaning::Name), !is_comment(row), known(row).len(), std::cmp::Reverse(*at))
     });
     let Some((delimiter, (at, header))) = best else {
-        let how =
-            "its first line must name the columns, such as name,pool,mac, with commas, semicolons or tabs between them";
+        let how = "the first line must name the columns, such as name,pool,mac, with commas, semicolons or tabs between \
+             them";
         return if text.trim().is_empty() { Ok(Vec::new()) } else { Err(how.to_owned()) };
     };
     if !known(&header).contains(&Meaning::Name) {
-        return Err(format!("no column has the nodes' names: call one of these \"name\": {}", some_of(&header)));
+        return Err(format!("no node name column found: rename one of these to \"name\": {}", some_of(&header)));
     }
     let is_single = |key: &&str| columns::meaning(key).is_some_and(|(meaning, _)| meaning != Meaning::Mac);
     let is_twice = |key: &&str| header.iter().filter(|other| other.eq_ignore_ascii_case(key)).count() > 1;
     if let Some(twice) = header.iter().filter(is_single).find(is_twice) {
-        return Err(format!("it has two columns {twice:?}"));
+        return Err(format!("the header has two columns named {twice:?}"));
     }
     // Skip empty rows and the ruler lines of tables formatted for a terminal.
     let is_empty = |row: &csv::StringRecord| row.iter().all(|cell| cell.chars().all(|it| "-+=:".contains(it)));
@@ -100,7 +100,7 @@ fn of_table(text: &str) -> Result<Vec<Record>, String> {
         let place = format!("line {}", line + empty as u64);
         if row.iter().skip(header.len()).any(|cell| !cell.is_empty()) {
             return Err(format!(
-                "{place}: it has more cells than there are columns; put quotes around a cell with a separator"
+                "{place}: the row has more cells than the header; quote cells that contain a separator"
             ));
         }
         let cells = header.iter().zip(&row).filter(|(key, _)| !key.is_empty());

@@ -96,12 +96,12 @@ impl<'a> Reader<'a> {
     fn row(&mut self, record: &'a Record, cells: &Cells<'a>) -> Result<Row, String> {
         let text = |value: &str| Ok(value.to_owned());
         let name = self.take(cells, (Meaning::Name, "name"), values::name)?.into_iter().next();
-        let name = name.ok_or_else(|| format!("it has no name{}", self.hint("\"name\"")))?;
+        let name = name.ok_or_else(|| format!("missing node name{}", self.hint("to \"name\"")))?;
         let selector = Selector::of_terms(&self.terms(cells)?)?;
         if selector.is_empty() {
             return Err(format!(
-                "nothing tells which machine {name} is: give its mac, serial or uuid{}",
-                self.hint("so")
+                "no hardware identifier for {name}: give its mac, serial or uuid{}",
+                self.hint("accordingly")
             ));
         }
         let mut addresses = self.take(cells, (Meaning::Address, "address"), values::addresses)?.concat();
@@ -164,7 +164,7 @@ impl<'a> Reader<'a> {
         if unknown.is_empty() {
             return String::new();
         }
-        format!(". If one of these columns has it, call that {called}: {}", some_of(unknown))
+        format!(". If one of these columns contains it, rename it {called}: {}", some_of(unknown))
     }
 
     /// Returns notes for the user on how a third-party file was interpreted.
@@ -174,7 +174,8 @@ impl<'a> Reader<'a> {
         }
         let read: Vec<String> = self.used.iter().map(|(key, word)| format!("{key} as {word}")).collect();
         let unread = Some(self.unread()).filter(|unread| !unread.is_empty());
-        let by_name = "it has no MAC addresses, serial numbers or UUIDs: machines are known by their host names alone";
+        let by_name = "the inventory has no MAC addresses, serial numbers or UUIDs: machines are identified by their host \
+             names alone";
         let mut notes = vec![format!("read: {}", read.join(", "))];
         notes.extend(unread.map(|unread| format!("not read: {}", some_of(unread))));
         notes.extend((!self.has_marks).then(|| by_name.to_owned()));

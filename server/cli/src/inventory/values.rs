@@ -28,7 +28,7 @@ pub(super) fn name(cell: &str) -> Result<NodeName, String> {
 pub(super) fn check_intact(cell: &str) -> Result<(), String> {
     if cell.to_ascii_lowercase().contains("e+") && cell.replace(',', ".").parse::<f64>().is_ok() {
         return Err(format!(
-            "a spreadsheet has made the number {cell} of it: format the column as text, and enter it again"
+            "a spreadsheet converted the value to the number {cell}: format the column as text, and enter it again"
         ));
     }
     Ok(())
@@ -42,7 +42,7 @@ fn parts(cell: &str) -> impl Iterator<Item = &str> {
 /// Parses a cell's MAC addresses and normalises them to colon notation.
 pub(super) fn macs(cell: &str) -> Result<Vec<String>, String> {
     check_intact(cell)?;
-    let wrong = |part: &str| format!("{part:?} is no MAC address; write it like 52:54:00:12:34:56");
+    let wrong = |part: &str| format!("{part:?} is not a MAC address; use the format 52:54:00:12:34:56");
     let all = match mac(cell) {
         Some(only) => vec![only],
         None => parts(cell).map(|part| mac(part).ok_or_else(|| wrong(part))).collect::<Result<_, _>>()?,
@@ -69,7 +69,7 @@ fn mac(text: &str) -> Option<String> {
 /// Parses a cell's IP addresses, dropping any prefix length.
 pub(super) fn addresses(cell: &str) -> Result<Vec<IpAddr>, String> {
     let address = |part: &str| {
-        let wrong = |_| format!("{part:?} is no IP address; write it like 192.0.2.11");
+        let wrong = |_| format!("{part:?} is not an IP address; use the format 192.0.2.11");
         part.split('/').next().unwrap_or_default().parse().map_err(wrong)
     };
     parts(cell).filter(|part| !part.eq_ignore_ascii_case("dhcp")).map(address).collect()

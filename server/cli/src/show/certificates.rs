@@ -15,10 +15,10 @@ pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     match plane.renewal() {
         Renewal::NotDue if plane.due.is_none() => "nothing to renew was reported".to_owned(),
         Renewal::NotDue => format!("due {}", stamp(plane.due.as_ref())),
-        Renewal::Waiting => "waits for its turn".to_owned(),
+        Renewal::Waiting => "queued".to_owned(),
         Renewal::Running => "being renewed".to_owned(),
         Renewal::Held => format!("held back: {}", plane.message),
-        Renewal::Failed => format!("failed, and tried again: {}", plane.message),
+        Renewal::Failed => format!("failed, retrying: {}", plane.message),
         Renewal::Unknown => "never: its agent is too old".to_owned(),
     }
 }
@@ -47,10 +47,10 @@ pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
         let first = plane.first.clone().unwrap_or_default();
         row(&first, renewal(plane));
         if let Some(external) = &plane.first_external {
-            row(external, "by hand: its authority is external".to_owned());
+            row(external, "by hand: its CA is external".to_owned());
         }
         let earlier = plane.authorities.iter().filter(|authority| end_s(authority) < end_s(&first));
-        earlier.for_each(|authority| row(authority, "by hand: all that it has signed ends with it".to_owned()));
+        earlier.for_each(|authority| row(authority, "by hand: everything it signed expires with it".to_owned()));
     }
     rows
 }
@@ -74,7 +74,7 @@ pub(crate) fn certificate_rows(node: &Node) -> Vec<Row> {
         let end = stamp(Some(&muster_proto::Timestamp { seconds, nanos: 0 }));
         let (label, note) = match certificate.kind {
             CertificateKind::Renewable => ("Certificate", ""),
-            CertificateKind::External => ("Certificate", " (external authority)"),
+            CertificateKind::External => ("Certificate", " (external CA)"),
             CertificateKind::Authority => ("Authority", ""),
         };
         (label, format!("until {end}: {}{note}", certificate.name))

@@ -105,7 +105,7 @@ fn manifests(cluster: &Cluster) -> String {
     let (since, why) = (stamp(manifests.since.as_ref()), &manifests.message);
     let outcome = match manifests.state() {
         ManifestsState::Applied => format!("applied {since}"),
-        ManifestsState::Failed => format!("failed {since}, and tried again: {why}"),
+        ManifestsState::Failed => format!("failed {since}, retrying: {why}"),
         ManifestsState::Waiting | ManifestsState::Unspecified => format!("waiting: {why}"),
     };
     format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
@@ -115,8 +115,8 @@ fn manifests(cluster: &Cluster) -> String {
 fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
     match (cluster.cluster_info.as_str(), spec.has_closed_cluster_info()) {
         ("", true) => "to be closed".into(),
-        ("public", true) => "public, although it is to be closed: see the RoleBindings of kube-public".into(),
-        ("public", _) => "public: everybody may read it (clusterInfo: closed takes that away)".into(),
+        ("public", true) => "public, although it should be closed: see the RoleBindings of kube-public".into(),
+        ("public", _) => "public: everybody may read it (clusterInfo: closed prevents that)".into(),
         (word, _) => word.to_owned(),
     }
 }

@@ -9,7 +9,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
     let mut table = Table::new(["ID", "NAME", "ROLE", "STARTED", "HEALTHY", "VERSION", "PEER-URLS", "NOTE"]);
     for member in members {
         let word = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
-        let note = if member.removing { "being taken out" } else { "" };
+        let note = if member.removing { "being removed" } else { "" };
         let paint = if member.healthy { Paint::Good } else { Paint::Bad };
         table
             .row([
@@ -32,10 +32,6 @@ pub(crate) fn etcd_problem(etcd: &Etcd) -> Option<String> {
     if etcd.problem.is_empty() {
         return None;
     }
-    let known = if etcd.members.is_empty() { "they were never seen" } else { "this is what was last seen" };
-    Some(format!(
-        "etcd's members can't be seen since {}: {}; {known}",
-        stamp(etcd.problem_since.as_ref()),
-        etcd.problem
-    ))
+    let known = if etcd.members.is_empty() { "they have never been listed" } else { "showing the last known list" };
+    Some(format!("cannot list etcd members since {}: {}; {known}", stamp(etcd.problem_since.as_ref()), etcd.problem))
 }

@@ -28,7 +28,7 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
 /// Returns why a machine is disconnected, or else why it is in its current phase.
 fn message(node: &Node, now: Timestamp) -> String {
     match node.away.as_ref().zip(away_reason(node)) {
-        Some((away, reason)) => format!("away for {}: {reason}", age(away.since.as_ref(), now)),
+        Some((away, reason)) => format!("disconnected for {}: {reason}", age(away.since.as_ref(), now)),
         None => match (in_maintenance(node), failed_condition(node)) {
             (None, Some(failed)) => format!("{}: {}", super::condition_summary(failed), failed.message),
             (doing, _) => doing.unwrap_or(&node.message).to_owned(),

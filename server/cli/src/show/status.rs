@@ -46,12 +46,9 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
     };
     let leader = match status.leader_id {
         leader if leader != 0 && status.stale => {
-            format!(
-                "none that a majority of the servers answers; server {leader} led last, in term {}",
-                status.raft_term
-            )
+            format!("none with quorum; server {leader} led last, in term {}", status.raft_term)
         }
-        0 => "none: no majority of servers is up, or an election is under way".to_owned(),
+        0 => "none: there is no quorum, or an election is in progress".to_owned(),
         leader if leader == status.server_id => format!("server {leader} (this one), term {}", status.raft_term),
         leader => format!("server {leader}, term {}", status.raft_term),
     };
@@ -108,7 +105,7 @@ fn expires_in(certificate: &CertificateExpiry, now: Timestamp) -> String {
 fn clock(status: &Status, now: Timestamp) -> String {
     let Some(server) = &status.server_time else { return String::new() };
     match server.seconds - now.as_second() {
-        -1..=1 => "as here".to_owned(),
+        -1..=1 => "in sync with this machine".to_owned(),
         ahead @ 2.. => format!("{} ahead of this machine", span(ahead.unsigned_abs())),
         behind => format!("{} behind this machine", span(behind.unsigned_abs())),
     }

@@ -235,12 +235,13 @@ fn status_exit_code_reflects_seal_and_leader() {
         Exit::Unreachable
     );
     let alone = Status { stale: true, ..mk_status() };
-    assert_eq!(status_exit(&alone, &crate::verdict::Verdict::default()), Exit::Unreachable, "it leads in its own eyes");
-    let screen = status_fields(&alone, now()).render();
-    assert!(
-        screen.contains("Leader:           none that a majority of the servers answers; server 2 led last"),
-        "{screen}"
+    assert_eq!(
+        status_exit(&alone, &crate::verdict::Verdict::default()),
+        Exit::Unreachable,
+        "a leader without quorum counts as unreachable"
     );
+    let screen = status_fields(&alone, now()).render();
+    assert!(screen.contains("Leader:           none with quorum; server 2 led last"), "{screen}");
     assert_eq!(
         status_exit(&Status { sealed: true, leader_id: 0, ..mk_status() }, &crate::verdict::Verdict::default()),
         Exit::Sealed

@@ -41,20 +41,20 @@ impl Voters {
     /// Like `warning`, but returns the warning and the advice separately.
     pub(crate) fn advice(self) -> Option<(String, String)> {
         let (count, answering) = (self.count, self.answering?);
-        let more = "muster server promote makes one more of the servers a voter";
+        let more = "muster server promote makes another server a voter";
         let (what, fix) = match (count, self.spare(answering)) {
             (0 | 1, _) => return None,
             (_, None) => (
-                format!("{answering} of {count} voters answer, and {} are needed", count / 2 + 1),
+                format!("{answering} of {count} voters are reachable, but {} are needed", count / 2 + 1),
                 "if the others are lost for good, stop this server and run there: muster storage lead-alone",
             ),
             (2, _) => ("2 voters are worse than one: if either is lost, the fleet stops".to_owned(), more),
             (_, Some(0)) if answering < count => (
-                format!("{answering} of {count} voters answer: if one more is lost, the fleet stops"),
-                "bring the lost ones back, or replace them",
+                format!("{answering} of {count} voters are reachable: if one more is lost, the fleet stops"),
+                "restore the lost voters, or replace them",
             ),
             (_, Some(spare)) if count % 2 == 0 && answering == count => {
-                (format!("{count} voters can lose {spare}, as {} could", count - 1), more)
+                (format!("{count} voters tolerate the loss of {spare}, the same as {} voters", count - 1), more)
             }
             _ => return None,
         };
@@ -64,12 +64,12 @@ impl Voters {
     /// Briefly summarizes the fault tolerance for `muster status`, including for a single server.
     pub(crate) fn summary(self) -> String {
         let Some(answering) = self.answering else {
-            return format!("{}: no leader was reached that knows how many of them answer", self.count);
+            return format!("{}: no leader was reached, so their health is unknown", self.count);
         };
         match (self.count, self.spare(answering)) {
             (0, _) => String::new(),
             (1, _) => "1: if it is lost, only a backup is left (muster backup)".to_owned(),
-            (count, None) => format!("{count}, of which {answering} answer: {} are needed", count / 2 + 1),
+            (count, None) => format!("{count}, with {answering} reachable: {} are needed", count / 2 + 1),
             (count, Some(0)) => format!("{count}: if one more is lost, the fleet stops"),
             (count, Some(spare)) => format!("{count}, of which {spare} more can be lost"),
         }
@@ -98,11 +98,12 @@ mod tests {
             assert_eq!(warnings(count, lost), "", "{count} {lost}");
         }
         assert!(warnings(2, 0).contains("if either is lost, the fleet stops; muster server promote"));
-        assert!(warnings(3, 1).contains("2 of 3 voters answer: if one more is lost"));
-        assert!(warnings(4, 0).contains("4 voters can lose 1, as 3 could"));
+        assert!(warnings(3, 1).contains("2 of 3 voters are reachable: if one more is lost"));
+        assert!(warnings(4, 0).contains("4 voters tolerate the loss of 1, the same as 3 voters"));
         assert!(warnings(5, 2).contains("3 of 5"));
         assert!(
-            warnings(3, 2).contains("1 of 3 voters answer, and 2 are needed") && warnings(2, 1).contains("lead-alone")
+            warnings(3, 2).contains("1 of 3 voters are reachable, but 2 are needed")
+                && warnings(2, 1).contains("lead-alone")
         );
     }
 
@@ -111,13 +112,13 @@ mod tests {
         let summary = |count, lost| mk_voters(count, lost).summary();
         assert!(summary(1, 0).contains("muster backup"));
         assert_eq!(summary(2, 0), "2: if one more is lost, the fleet stops");
-        assert_eq!(summary(3, 2), "3, of which 1 answer: 2 are needed");
+        assert_eq!(summary(3, 2), "3, with 1 reachable: 2 are needed");
         assert_eq!(summary(3, 0), "3, of which 1 more can be lost");
         assert_eq!(summary(5, 1), "5, of which 1 more can be lost");
         let voter = |state: ServerState| Server { role: "voter".into(), state: state.into(), ..Server::default() };
         let without_leader =
             Voters::of(&[voter(ServerState::Candidate), voter(ServerState::Unknown), voter(ServerState::Unknown)]);
-        assert_eq!(without_leader.summary(), "3: no leader was reached that knows how many of them answer");
+        assert_eq!(without_leader.summary(), "3: no leader was reached, so their health is unknown");
         assert_eq!(without_leader.warning(), None);
     }
 }

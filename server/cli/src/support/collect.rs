@@ -33,8 +33,8 @@ const LOG_BYTES: u64 = 4 << 20;
 const FAILED_MAX: usize = 20;
 
 pub(super) fn diagnosis(diagnosis: &Diagnosis, bundle: &mut Bundle) -> Result<(), Failure> {
-    bundle.add("doctor.txt", "what muster doctor says", diagnosis.render() + "\n");
-    bundle.add("doctor.json", "the same for programs", document("Diagnosis", diagnosis)?);
+    bundle.add("doctor.txt", "output of muster doctor", diagnosis.render() + "\n");
+    bundle.add("doctor.json", "the same as JSON", document("Diagnosis", diagnosis)?);
     Ok(())
 }
 
@@ -48,11 +48,11 @@ pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, b
         kernel.release().to_string_lossy(),
         kernel.machine().to_string_lossy(),
     );
-    bundle.add("host/system.txt", "versions of this program and of this host's system", system);
+    bundle.add("host/system.txt", "versions of muster and this host's OS", system);
     let log = args.log_file.as_deref().map(last_of);
     let log = match look {
         HostLook::Server(host) => {
-            bundle.add("host/server.toml", "settings in force of the server on this host", host.settings.clone());
+            bundle.add("host/server.toml", "effective settings of the server on this host", host.settings.clone());
             let pages = [("readyz", &answers.health, "health"), ("metrics", &answers.metrics, "metrics")];
             for (name, page, what) in pages {
                 match page {
@@ -60,7 +60,7 @@ pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, b
                         bundle.add(format!("host/{name}.txt"), format!("{what} of that server"), page.clone())
                     }
                     None => {
-                        bundle.miss(format!("{what} of the server on this host"), "it does not run, or does not answer")
+                        bundle.miss(format!("{what} of the server on this host"), "it is not running or not responding")
                     }
                 }
             }
@@ -98,7 +98,7 @@ pub(super) fn last_of(path: &Path) -> Result<String, String> {
 /// Reads the server's log from the journal, without the journal's prefix, which contains the host
 /// name.
 fn journal() -> Result<String, String> {
-    const INSTEAD: &str = "name a file with --log-file";
+    const INSTEAD: &str = "specify a file with --log-file";
     let asked =
         Command::new("journalctl").args(["--unit=muster", "--no-pager", "--quiet", "--output=cat", LOG_LINES]).output();
     let said = asked.map_err(|error| format!("journalctl: {error}; {INSTEAD}"))?;
@@ -106,7 +106,7 @@ fn journal() -> Result<String, String> {
     if text.trim().is_empty() {
         let why =
             String::from_utf8_lossy(&said.stderr).lines().next().map(|line| format!(" ({line})")).unwrap_or_default();
-        return Err(format!("the journal has nothing of muster.service for this user{why}; {INSTEAD}"));
+        return Err(format!("the journal has no muster.service entries visible to this user{why}; {INSTEAD}"));
     }
     Ok(text)
 }
@@ -130,7 +130,7 @@ pub(super) async fn fleet(
         match &asked.answer {
             Ok(status) => {
                 let path = format!("servers/{}/status.json", status.server_id);
-                bundle.add(path, "what this server says of the fleet", document("Status", status)?);
+                bundle.add(path, "fleet status reported by this server", document("Status", status)?);
             }
             Err(failure) => bundle.miss(format!("server {}", asked.url), crate::doctor::unanswered(asked, failure)),
         }
@@ -203,22 +203,22 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
             fields.get_mut("kubeadm").into_iter().for_each(secrets::mark);
             spec.json = fields.to_string();
         }
-        let what = "clusters as they were written and as they are";
+        let what = "cluster specs and status";
         bundle.add("fleet/clusters.json", what, document("ClusterList", &ClusterList { items })?);
     }
     if fleet.has("machines") {
         let nodes = NodeList { items: fleet.nodes.clone() };
-        let what = "machines: what they are, their steps, and what went wrong";
+        let what = "machines, their steps and failures";
         bundle.add("fleet/nodes.json", what, document("NodeList", &nodes)?);
         let mut fields = Fields::default();
         for node in &fleet.nodes {
             claims(fields.add("Node", label(node)), node);
         }
-        bundle.add("fleet/facts.txt", "what each machine says of itself", fields.render());
+        bundle.add("fleet/facts.txt", "facts reported by each machine", fields.render());
     }
     if fleet.has("events") {
         let events = EventList { items: fleet.events.clone() };
-        bundle.add("fleet/events.json", "what happened", document("EventList", &events)?);
+        bundle.add("fleet/events.json", "event history", document("EventList", &events)?);
     }
     Ok(())
 }
@@ -253,14 +253,14 @@ async fn more_lists(
         list(session, bundle, tokens, async |mut client| client.list_tokens(ListTokensRequest::default()).await)
             .await?;
     names.learn_tokens(&tokens.unwrap_or_default().items);
-    let permits = ("PermitList", "permits", "who may join etcd, and who waits");
+    let permits = ("PermitList", "permits", "permit holders and queues");
     list(session, bundle, permits, async |mut client| client.list_permits(ListPermitsRequest::default()).await).await?;
-    let seal = ("Seal", "seal", "numbers of the data keys, and who has them");
+    let seal = ("Seal", "seal", "data key numbers and the servers that hold them");
     list(session, bundle, seal, async |mut client| client.get_seal(GetSealRequest {}).await).await?;
-    let authorities = ("Authorities", "authorities", "the fleet's root by its pin, and who follows it");
+    let authorities = ("Authorities", "authorities", "the fleet's root CA pin and rotation status");
     list(session, bundle, authorities, async |mut client| client.get_authorities(GetAuthoritiesRequest {}).await)
         .await?;
-    let operators = ("OperatorList", "operators", "operators, their roles, and hashes of their keys");
+    let operators = ("OperatorList", "operators", "users, their roles, and hashes of their keys");
     let operators = list(session, bundle, operators, async |mut client| {
         client.list_operators(ListOperatorsRequest::default()).await
     })
@@ -268,15 +268,15 @@ async fn more_lists(
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Node names can repeat across clusters, so the file is named by ID.
-        let what = format!("what kubeadm said on {}", label(node));
+        let what = format!("kubeadm output from {}", label(node));
         match said_on(session, node).await {
             Ok(lines) => bundle.add(format!("nodes/{}.log", node.id), what, lines),
             Err(failure) => bundle.miss(what, failure.message),
         }
     }
     if failed.len() > FAILED_MAX {
-        let what = format!("what kubeadm said on {} more machines", failed.len() - FAILED_MAX);
-        bundle.miss(what, format!("only the first {FAILED_MAX} that failed are asked; muster logs NAME"));
+        let what = format!("kubeadm output from {} more machines", failed.len() - FAILED_MAX);
+        bundle.miss(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
     }
     Ok(operators.map(|list| list.items))
 }

@@ -10,7 +10,7 @@ pub(super) fn of_event(event: &Event) -> Option<&str> {
         Reason::NodeRemoved | Reason::ServerRemoved | Reason::ClusterDeleted => {
             written(event.message.split_once(": ")?.1)
         }
-        _ => written(event.message.split_once(" by an operator: ")?.1),
+        _ => written(event.message.split_once(" by a user: ")?.1),
     }
 }
 
@@ -24,6 +24,6 @@ pub(super) fn of_node(node: &Node) -> Option<&str> {
 
 /// Returns `reason` unless it is one of the default texts used when no reason was given.
 fn written(reason: &str) -> Option<&str> {
-    let none = ["no reason given", "by an operator", "locked by an operator", "removed by an operator"];
+    let none = ["no reason given", "by a user", "locked by a user", "removed by a user"];
     (!none.contains(&reason)).then_some(reason)
 }

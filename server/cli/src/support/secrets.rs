@@ -46,7 +46,10 @@ static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let (any, no_slash) = (r#"(?:[^\s"'<>\\]|\\[^nrt"'])"#, r#"(?:[^\s"'<>\\/?#]|\\[^nrt"'])"#);
     let with_password = format!(r#"[^\s"'<>\\/?#@:\[]*:[0-9]*[^\s"'<>\\/?#@0-9]{any}*"#);
     patterns.push(format!("(://)(?:{with_password}|{no_slash}+)(@)"));
-    patterns.iter().map(|pattern| Regex::new(pattern).expect("constants, and a test uses them")).collect()
+    patterns
+        .iter()
+        .map(|pattern| Regex::new(pattern).expect("the patterns are constant and covered by tests"))
+        .collect()
 });
 
 /// Redacts private keys, tokens and passwords from `text`.

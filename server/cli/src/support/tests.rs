@@ -25,7 +25,7 @@ async fn bundle_without_fleet_lists_missing_parts() {
     let (outcome, printed, said) = make(&args).await;
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(printed.contains("the fleet") && printed.contains("HOME is not set"), "{printed}");
-    assert!(printed.contains("private keys"), "it does not say what it never has: {printed}");
+    assert!(printed.contains("private keys"), "the excluded items are not listed: {printed}");
     assert!(!said.contains("WARNING"), "{said}");
     assert_eq!(std::fs::metadata(&args.file).unwrap().permissions().mode() & 0o777, 0o600);
 
@@ -48,7 +48,7 @@ async fn anonymous_bundle_warns_when_names_are_unavailable() {
     let (outcome, printed, said) = make(&args).await;
     assert_eq!(outcome, Ok(Exit::Done));
     let untold = "the fleet did not send its clusters, machines, events, operators";
-    assert!(printed.contains("stand-ins for all names") && printed.contains(untold), "{printed}");
+    assert!(printed.contains("pseudonyms for all names") && printed.contains(untold), "{printed}");
     assert!(said.contains("WARNING: names may still be in ") && said.contains(untold), "{said}");
 }
 

@@ -54,7 +54,9 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::ApiServersReady, "Untrusted") => format!("the API server of {name} has an untrusted certificate{on}"),
         (Type::ApiServersReady, _) => format!("the API server of {name} is not ready{on}"),
         (Type::ApiAccess, _) => format!("the leader can't use the API of {name}"),
-        (Type::EndpointReady, "EndpointNotReady") => format!("the endpoint of {name} leads to no ready API server"),
+        (Type::EndpointReady, "EndpointNotReady") => {
+            format!("the endpoint of {name} has no ready API server behind it")
+        }
         (Type::EndpointReady, _) => format!("the endpoint of {name} is unreachable"),
         (Type::ControllerManagerReady | Type::SchedulerReady, reason) if reason == "NotRunning" || !on.is_empty() => {
             format!("the {component} of {name} is not running{on}")
@@ -66,7 +68,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::NodesReady, _) => format!("Nodes of {name} are not Ready: {nodes}"),
         (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
         (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
-        (Type::SnapshotRecent, _) => format!("{name} has had no snapshot of its etcd for hours"),
+        (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
     }
 }
 
@@ -94,8 +96,8 @@ fn fix(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) 
         }
         (Type::EtcdWritable, _) => "on a control plane: etcdctl alarm list (docs/conditions.md)".to_owned(),
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
-            "if it is to leave: {}{}. kubeadm reset does not take a member out once its Node is deleted. If it is to \
-             stay, on the machine: systemctl restart kubelet",
+            "to remove it: {}{}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
+             the machine: systemctl restart kubelet",
             control_planes::take_out(cluster, node),
             control_planes::forget(known, cluster, node)
         ),

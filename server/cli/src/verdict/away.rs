@@ -63,12 +63,12 @@ fn words(how: How) -> (Kind, &'static str, &'static str) {
     match how {
         How::Silent => (
             Kind::Silent,
-            "it fell silent: its power is off, its network is cut, or it hangs",
-            "look at its power and its cable, and on its console: ip address; ip route",
+            "it stopped responding: its power is off, its network is down, or it hangs",
+            "check its power and network cable, and on its console: ip address; ip route",
         ),
         How::Closed => (
             Kind::AgentGone,
-            "its agent closed the connection without a word: it was killed, or crashed",
+            "its agent closed the connection unexpectedly: it was killed, or crashed",
             "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50",
         ),
         How::Stopped => (
@@ -78,8 +78,8 @@ fn words(how: How) -> (Kind, &'static str, &'static str) {
         ),
         How::Unseen => (
             Kind::Away,
-            "its agent has not come back since its server stopped or ended the connection",
-            "see that the machine runs, and there: systemctl status muster-agent",
+            "its agent has not reconnected since its server stopped or closed the connection",
+            "check that the machine is running, and there: systemctl status muster-agent",
         ),
     }
 }
@@ -99,7 +99,7 @@ fn advice(known: &Known<'_>, one: &Missed<'_>, look: &str) -> String {
 
 fn of_one(known: &Known<'_>, one: &Missed<'_>) -> Problem {
     let (name, (kind, reason, look)) = (label(one.node), words(one.how));
-    let what = format!("{name} is away{}", lasting(one.seconds));
+    let what = format!("{name} is disconnected{}", lasting(one.seconds));
     Problem { nodes: vec![one.node.id.clone()], ..Problem::new(kind, name, &what, reason, &advice(known, one, look)) }
 }
 
@@ -110,7 +110,7 @@ fn of_many(known: &Known<'_>, all: &[Missed<'_>], (latest, earliest): (&Missed<'
     let subject = format!("{cluster}/{pool}");
     let went_together = all.iter().all(|one| one.how == How::Silent) && earliest.seconds - latest.seconds <= TOGETHER_S;
     let guess = if went_together { ", all at once (the same switch or power supply?)" } else { "" };
-    let what = format!("{} machines of {subject} are away{}{guess}", all.len(), lasting(latest.seconds));
+    let what = format!("{} machines of {subject} are disconnected{}{guess}", all.len(), lasting(latest.seconds));
     let reasons = [How::Silent, How::Closed, How::Stopped, How::Unseen].into_iter().filter_map(|how| {
         let names: Vec<&str> = all.iter().filter(|one| one.how == how).map(|one| label(one.node)).collect();
         (!names.is_empty()).then(|| format!("{}: {}", some_of(names.into_iter()), words(how).1))
@@ -128,5 +128,5 @@ fn of_many(known: &Known<'_>, all: &[Missed<'_>], (latest, earliest): (&Missed<'
 /// Returns why a machine is disconnected, or `None` if it is not.
 pub(crate) fn reason(node: &Node) -> Option<&'static str> {
     let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.back_by.is_some());
-    node.away.as_ref().map(|away| if reboots { "Muster has told it to reboot" } else { words(away.how()).1 })
+    node.away.as_ref().map(|away| if reboots { "Muster requested a reboot" } else { words(away.how()).1 })
 }

@@ -47,8 +47,11 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     let newest = cluster.snapshots.as_ref()?.items.last().filter(|it| !it.stale_pki.is_empty())?;
     let name = cluster_name(cluster);
     let what = format!("an export of a snapshot of {name} is not enough for a restore");
-    let reason =
-        format!("{} has other keys than Muster has stored in {}", newest.node_name, newest.stale_pki.join(", "));
+    let reason = format!(
+        "{} has keys that differ from Muster's stored copies in {}",
+        newest.node_name,
+        newest.stale_pki.join(", ")
+    );
     let next = "back up /etc/kubernetes/pki of a control plane yourself";
     // This is only a notice: Muster cannot detect that backup, so the problem would never clear.
     Some(Problem { severity: Severity::Notice, ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })

@@ -21,8 +21,8 @@ pub(super) fn removal_of(known: &Known<'_>, node: &Node) -> Option<String> {
 /// Lists the steps that remove the control plane whose etcd member is called `name`.
 pub(super) fn removal(known: &Known<'_>, cluster: &Cluster, name: &str) -> String {
     format!(
-        "first take its member out of etcd ({}, or muster-agent reset on it if it still runs), only then kubectl \
-         delete node {}{}",
+        "first remove its etcd member ({}, or muster-agent reset on it if it still runs), only then kubectl delete \
+         node {}{}",
         take_out(cluster, name),
         claim::word(name),
         forget(known, cluster, name)

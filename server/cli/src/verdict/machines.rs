@@ -56,12 +56,12 @@ pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<P
 fn coming_back(nodes: &[&Node]) -> Option<Problem> {
     let what = match nodes {
         [] => return None,
-        [one] => format!("{} is coming back by itself", called(one)),
-        all => format!("{} machines are coming back by themselves", all.len()),
+        [one] => format!("{} is rejoining automatically", called(one)),
+        all => format!("{} machines are rejoining automatically", all.len()),
     };
     let names: Vec<String> = nodes.iter().map(|node| called(node)).collect();
     let names = some_of(names.iter().map(String::as_str));
-    let reason = format!("{names}: known by their lasting keys, they join as soon as their control plane is up");
+    let reason = format!("{names}: recognized by their device keys, they join as soon as their control plane is up");
     let problem = Problem::new(Kind::ComingBack, &names, &what, &reason, "to follow them: muster get nodes");
     Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
 }
@@ -140,16 +140,18 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
 fn next(known: &Known<'_>, kind: Kind, node: &Node) -> String {
     let name = argument(known, node);
     match kind {
-        Kind::Unfit => "on the machine: muster-agent preflight, and mend what it names; its agent looks again within \
-                        half a minute"
-            .to_owned(),
+        Kind::Unfit => {
+            "on the machine: muster-agent preflight, and fix what it reports; the agent checks again within 30 \
+             seconds"
+                .to_owned()
+        }
         Kind::NodeMissing => {
             let removal = super::control_planes::removal_of(known, node);
             let removal = removal.unwrap_or_else(|| format!("muster node remove {name}"));
-            format!("to register it again, on the machine: systemctl restart kubelet; if it is to leave: {removal}")
+            format!("to register it again, on the machine: systemctl restart kubelet; to remove it: {removal}")
         }
         Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
-        Kind::Locked => format!("muster describe node {name}; if all is right with it: muster node unlock {name}"),
+        Kind::Locked => format!("muster describe node {name}; if it is in order: muster node unlock {name}"),
         _ if !node.next.is_empty() => node.next.clone(),
         _ => format!("muster describe node {name}"),
     }
@@ -171,7 +173,7 @@ fn of_many(known: &Known<'_>, kind: Kind, first: &Node, all: &[&Node]) -> Proble
     let names = some_of(names.iter().map(String::as_str));
     let one = of_one(known, kind, first);
     let what = format!("{} machines {}", all.len(), words(kind).1);
-    let reason = format!("{names}. Of {}: {}", one.subject, one.reason);
+    let reason = format!("{names}. For {}: {}", one.subject, one.reason);
     let problem = Problem::new(kind, &names, &what, &reason, &one.next);
     Problem { severity: one.severity, nodes: all.iter().map(|node| node.id.clone()).collect(), ..problem }
 }

@@ -37,7 +37,7 @@ pub(super) fn problem(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
     let seconds = known.since(maintenance.moved.as_ref());
     if seconds >= PATIENCE_S {
         let what = format!("the {work} of {name} has made no progress{}", lasting(seconds));
-        let next = format!("mend what it waits for; muster cluster describe {name} shows it as it changes");
+        let next = format!("resolve what it is waiting for; muster cluster describe {name} shows the current blockers");
         return Some(Problem::new(Kind::MaintenanceWaits, &name, &what, &maintenance.waits.join("; "), &next));
     }
     let (what, next) = (format!("the {work} of {name} is paused"), format!("muster cluster resume {name}"));

@@ -22,21 +22,22 @@ pub(super) fn outage(known: &Known<'_>) -> Option<Problem> {
             Kind::NoServer,
             "no server answers",
             one_line(&format!(
-                "they are down, wait for a majority, or can't be reached from here{last}; clusters that run go on. {why}"
+                "they are down, are waiting for quorum, or can't be reached from here{last}; running clusters keep \
+                 working. {why}"
             )),
             "on each server's host: systemctl start muster; if they run, to try each: muster doctor; if all \
              disks are lost: muster restore (docs/operations.md)",
         ),
         Contact::Refused(why) => (
             Kind::Refused,
-            "the servers refuse this operator",
+            "the servers reject this user",
             one_line(why),
             "an administrator can give you access again: muster operator add NAME --role ROLE --to FOLDER",
         ),
         Contact::Answers if known.status?.stale => (
             Kind::NoMajority,
-            "no majority of the servers answers",
-            format!("nothing can be changed, and no machine joins{last}; clusters that run go on"),
+            "the servers have no quorum",
+            format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
             "to see which: muster server list --stale; on the host of each that is down: systemctl start muster; \
              if most are lost for good, on one that is left: muster storage lead-alone (docs/operations.md)",
         ),
@@ -59,7 +60,7 @@ pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
 /// fleet cannot be reported as healthy without it.
 fn no_leader(status: &Status) -> Option<Problem> {
     let reason = "the servers may be electing one, which takes about a second; changes wait for it";
-    let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "ask again: muster status");
+    let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "try again: muster status");
     let is_unknown = members(status).any(|server| server.state() == State::Unknown);
     is_unknown.then_some(Problem { severity: Severity::Notice, ..problem })
 }
@@ -77,11 +78,11 @@ fn of_server(server: &Server) -> Option<Problem> {
     }
     let matters = match server.role.as_str() {
         "learner" => "it cannot be promoted until it has caught up",
-        _ => "the fleet stops when no majority of its voters is left",
+        _ => "the fleet stops if its voters lose quorum",
     };
     let next = format!(
-        "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended; if it runs, open port \
-         9446 between the servers; if it is lost for good: muster server remove {id}, and let another one join"
+        "on its host: systemctl start muster; journalctl -u muster -n 50 shows why it exited; if it runs, open \
+         port 9446 between the servers; if it is lost for good: muster server remove {id}, and let another one join"
     );
     let what = format!("{subject} ({address}) does not answer");
     Some(Problem::new(Kind::ServerDown, &subject, &what, &format!("{}; {matters}", server.message), &next))
@@ -89,8 +90,8 @@ fn of_server(server: &Server) -> Option<Problem> {
 
 fn rollback(status: &Status) -> Option<Problem> {
     let what = "a snapshot or an old copy of the data is in use";
-    let next =
-        "lock, remove and revoke again what was since then: \"The data went back in time\" in docs/operations.md";
+    let next = "repeat all locks, removals and revocations made since then: \"The data went back in time\" in \
+         docs/operations.md";
     (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataWentBack, FLEET, what, &status.rollback, next))
 }
 
@@ -99,8 +100,8 @@ pub(super) fn header(known: &Known<'_>) -> String {
     match (&known.contact, known.status) {
         (Contact::Silent(_), _) => "no server answers".to_owned(),
         (Contact::Refused(_), _) | (_, None) => String::new(),
-        (_, Some(status)) if status.stale => "no majority: changes are refused".to_owned(),
-        (_, Some(Status { leader_id: 0, .. })) => "the servers elect a leader".to_owned(),
+        (_, Some(status)) if status.stale => "no quorum: changes are refused".to_owned(),
+        (_, Some(Status { leader_id: 0, .. })) => "leader election in progress".to_owned(),
         (_, Some(status)) => {
             let answers = |server: &&Server| !matches!(server.state(), State::Unreachable | State::Unknown);
             let (answering, all) = (members(status).filter(answers).count(), members(status).count());

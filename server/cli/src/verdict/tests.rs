@@ -71,9 +71,9 @@ fn said(size: usize, away: &[(How, i64)]) -> String {
 #[test]
 fn disconnected_machine_needs_attention_after_five_minutes() {
     assert_eq!(said(40, &[]), "All is well: 40 machines Ready, 3 servers.");
-    assert_eq!(said(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is away.");
-    assert_eq!(said(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is away for 4m.");
-    assert_eq!(said(40, &[(How::Closed, 300)]), "1 thing needs you: w0 is away for 5m.");
+    assert_eq!(said(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is disconnected.");
+    assert_eq!(said(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is disconnected for 4m.");
+    assert_eq!(said(40, &[(How::Closed, 300)]), "1 thing needs you: w0 is disconnected for 5m.");
 }
 
 #[test]
@@ -88,10 +88,11 @@ fn tenth_of_pool_disconnected_is_one_immediate_problem() {
     assert!(said(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
     assert_eq!(
         said(40, &[(How::Silent, 120); 4]),
-        "1 thing needs you: 4 machines of prod/r7 are away for 2m, all at once (the same switch or power supply?)."
+        "1 thing needs you: 4 machines of prod/r7 are disconnected for 2m, all at once (the same switch or power \
+         supply?)."
     );
     let apart = [(How::Silent, 5), (How::Silent, 4000)];
-    assert_eq!(said(10, &apart), "1 thing needs you: 2 machines of prod/r7 are away.");
+    assert_eq!(said(10, &apart), "1 thing needs you: 2 machines of prod/r7 are disconnected.");
     assert_eq!(judged(&mk_pool(2000, &[(How::Silent, 400); 40]), &mk_status()).problems.len(), 1);
 }
 
@@ -103,7 +104,7 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
         (node.phase, node.comes_back, node.phase_since) = (phase.into(), true, ago(30));
     }
     let sentence = |nodes: &[Node]| judged(nodes, &mk_status()).sentence;
-    assert_eq!(sentence(&nodes), "Nothing needs you yet, but 40 machines are coming back by themselves.");
+    assert_eq!(sentence(&nodes), "Nothing needs you yet, but 40 machines are rejoining automatically.");
     nodes[0].comes_back = false;
     assert_eq!(sentence(&nodes), "1 thing needs you: w0 waits for approval.");
     assert_eq!(judged(&nodes, &mk_status()).problems.len(), 2);
@@ -113,16 +114,19 @@ fn rejoining_machines_are_grouped_apart_from_pending_approval() {
 
 #[test]
 fn disconnects_after_server_restart_get_grace_period() {
-    assert_eq!(said(40, &[(How::Unseen, 45); 40]), "Nothing needs you yet, but 40 machines of prod/r7 are away.");
+    assert_eq!(
+        said(40, &[(How::Unseen, 45); 40]),
+        "Nothing needs you yet, but 40 machines of prod/r7 are disconnected."
+    );
     assert!(said(40, &[(How::Unseen, 60); 40]).starts_with("1 thing needs you"));
-    assert!(said(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may connect anew");
+    assert!(said(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may be reconnecting");
 }
 
 #[test]
 fn long_disconnected_machine_suggests_removal_first() {
     let next = |seconds| judged(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
-    assert!(next(600).starts_with("look at its power"));
+    assert!(next(600).starts_with("check its power"));
     let only = Node { only_control_plane: true, ..mk_pool(1, &[(How::Silent, 300 * 86_400)]).remove(0) };
     assert!(!judged(&[only], &mk_status()).problems[0].next.contains("node remove"), "the fleet would refuse it");
 }
@@ -175,8 +179,8 @@ fn stale_keys_in_latest_snapshot_are_reported() {
 #[test]
 fn lost_quorum_suppresses_other_problems() {
     let verdict = judged(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
-    assert_eq!(verdict.sentence, "1 thing needs you: no majority of the servers answers.");
-    assert_eq!(verdict.servers, "no majority: changes are refused");
+    assert_eq!(verdict.sentence, "1 thing needs you: the servers have no quorum.");
+    assert_eq!(verdict.servers, "no quorum: changes are refused");
 }
 
 #[test]
@@ -199,9 +203,9 @@ fn host_name_cannot_inject_text_into_summary() {
 #[test]
 fn notices_are_marked_and_not_counted_in_summary() {
     let verdict = judged(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
-    assert_eq!(verdict.sentence, "1 thing needs you: w0 is away for 5m.");
+    assert_eq!(verdict.sentence, "1 thing needs you: w0 is disconnected for 5m.");
     let headings: Vec<String> = verdict.problems.iter().map(Problem::heading).collect();
-    assert_eq!(headings, ["w0 is away for 5m", "w1 is away (needs nobody yet)"]);
+    assert_eq!(headings, ["w0 is disconnected for 5m", "w1 is disconnected (no action needed yet)"]);
 }
 
 #[test]

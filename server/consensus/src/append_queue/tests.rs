@@ -45,7 +45,7 @@ async fn hung_disk_does_not_accumulate_resent_appends() {
         assert!(!send(2).await, "its disk hangs");
     }
     let copies = Arc::strong_count(&copies) - 2;
-    assert!(copies <= 1, "openraft holds {copies} copies of a message that was given up");
+    assert!(copies <= 1, "openraft holds {copies} copies of an abandoned message");
     disk.hold_syncs(false);
     group.agree(&[1, 2, 3]).await;
     group.stop().await;

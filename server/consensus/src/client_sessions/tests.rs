@@ -77,7 +77,7 @@ fn fenced_proposal_applies_only_in_its_term() {
     };
     assert_eq!(table.apply_once(&header(1), 7, true), Ok(vec![1]));
     assert_eq!(table.apply_once(&header(2), 8, true), Err("fenced"));
-    assert_eq!(table.apply_once(&header(1), 8, true), Ok(vec![1]), "the answer stays what it was");
+    assert_eq!(table.apply_once(&header(1), 8, true), Ok(vec![1]), "a duplicate gets the stored reply");
 }
 
 #[test]
@@ -99,5 +99,5 @@ fn stored_replies_are_bounded_by_window() {
         assert!(table.take(1, sequence, 1).is_ok());
     }
     assert_eq!(table.sessions.servers[&2].replies.len() as u64, WINDOW);
-    assert_eq!(table.take(1, 1, 1), Err("dead"), "what was forgotten is not carried out again");
+    assert_eq!(table.take(1, 1, 1), Err("dead"), "an evicted proposal is not applied again");
 }

@@ -126,7 +126,7 @@ pub fn parse_batch<M: Machine>(json: &str) -> Result<Batch<M>, Error> {
     };
     let counted = headers.iter().try_fold(0_usize, |sum, header| sum.checked_add(header.commands));
     if counted != Some(form.commands.len()) {
-        return Err(Error::form(what, "its proposals do not hold its commands"));
+        return Err(Error::form(what, "the proposals' command counts do not match the batch"));
     }
     let mut commands = form.commands.into_iter();
     let part = |form: &HeaderForm| Part {

@@ -65,10 +65,10 @@ type Parts<'a, M> = (ClientSessions<M>, BTreeSet<u64>, &'a [u8]);
 /// Returns an [`Error`] if the header is missing, truncated, malformed or in an unsupported format.
 pub(crate) fn parse_state<M: Machine>(bytes: &[u8]) -> Result<Parts<'_, M>, Error> {
     let what = "the header of a snapshot's state";
-    let rest = bytes.strip_prefix(MAGIC).ok_or_else(|| Error::form(what, "it has none"))?;
-    let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(|| Error::form(what, "cut short"))?;
+    let rest = bytes.strip_prefix(MAGIC).ok_or_else(|| Error::form(what, "header is missing"))?;
+    let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(|| Error::form(what, "truncated"))?;
     let length = usize::try_from(u32::from_be_bytes(*length)).unwrap_or(usize::MAX);
-    let (header, machine) = rest.split_at_checked(length).ok_or_else(|| Error::form(what, "cut short"))?;
+    let (header, machine) = rest.split_at_checked(length).ok_or_else(|| Error::form(what, "truncated"))?;
     let header: HeaderForm<M::Reply> = from_formatted(what, header)?;
     let session = |form: SessionForm<M::Reply>| Session {
         generation: form.generation,

@@ -122,7 +122,7 @@ fn unknown_data_is_rejected_without_quoting_it() {
         ([head(1, 0), b"x".to_vec()].concat(), "unknown kind 0"),
         ([head(1, 1), unknown_command.into_bytes()].concat(), "Data error"),
         ([head(1, 1), unknown_field.into_bytes()].concat(), "Data error"),
-        ([head(1, 1), one_too_few.into_bytes()].concat(), "do not hold"),
+        ([head(1, 1), one_too_few.into_bytes()].concat(), "do not match"),
         ([head(1, 1), unknown_in_heading.into_bytes()].concat(), "Data error"),
         ([head(1, 1), vec![0xff]].concat(), "UTF-8"),
     ] {

@@ -23,7 +23,7 @@ async fn timeout_is_leader_lease_plus_random_delay() {
     assert_eq!((shortest.patience, longest.patience), (ms(750), ms(900)));
     assert_eq!(begin(Vote::new(3, 2), nothing).patience, ms(300), "without a leader there is no lease");
     let heard = Instant::now() + ms(400);
-    assert_eq!(shortest.until(heard), heard + ms(750), "a leader that speaks begins the wait anew");
+    assert_eq!(shortest.until(heard), heard + ms(750), "a leader's message restarts the timeout");
 }
 
 #[tokio::test(start_paused = true)]
@@ -37,7 +37,7 @@ async fn split_vote_retries_with_growing_random_range() {
     }
     assert_eq!(ranges, [75, 125, 225, 425, 425].map(ms));
     wait.heed(ElectionEvent::VotedAlready(Vote::new(3, 1)), Instant::now(), Timings::default(), nothing);
-    assert_eq!(wait.patience, ms(425), "what is said of an earlier candidacy counts no more");
+    assert_eq!(wait.patience, ms(425), "responses for an earlier term are ignored");
 }
 
 #[tokio::test(start_paused = true)]

@@ -146,7 +146,7 @@ async fn full_queue_rejects_commands_immediately() {
     assert_eq!(write(&consensus, "a").await, Err(ProposeError::Overloaded));
     drop(taken);
     assert_eq!(write(&consensus, "a").await, Ok(1));
-    assert_eq!(consensus.inner.queue.room.available_permits(), 4096, "an answered command gives its room back");
+    assert_eq!(consensus.inner.queue.room.available_permits(), 4096, "a completed command releases its queue capacity");
     consensus.shutdown().await;
 }
 
@@ -224,7 +224,7 @@ async fn generation_increases_with_every_start() {
     }
     std::fs::remove_file(home.path().join("GENERATION")).unwrap();
     let consensus = open(&home).await;
-    assert_eq!(consensus.generation(), 4, "the state knows of the third");
+    assert_eq!(consensus.generation(), 4, "the state recorded generation 3");
     assert_eq!(write(&consensus, "a").await, Ok(4));
     consensus.shutdown().await;
 }

@@ -24,7 +24,7 @@ async fn leader_with_hung_disk_gives_up_leadership() {
     let others = [group.server(2), group.server(3)];
     until(|| others.iter().any(|other| other.status().role == Role::Leader).then_some(())).await;
     let given_up = tokio::time::timeout(LONG, leadership.wait_for(Option::is_none)).await.is_ok();
-    assert!(given_up, "another server leads, and this one goes on as the leader");
+    assert!(given_up, "the old leader still acts as leader after another was elected");
     assert!(leader.status().quorum_ack_age_ms > Some(500), "{:?}", leader.status());
     disk.hold_syncs(false);
     stuck.await.unwrap().unwrap();

@@ -138,7 +138,7 @@ async fn purge_waits_for_durable_snapshot() {
         purged.unwrap();
         assert_eq!(indices(log).await, (16..20).collect::<Vec<_>>());
         drop(saved);
-        assert!(log.purge(mk_id(1, 18)).await.is_err(), "who could have saved one is gone");
+        assert!(log.purge(mk_id(1, 18)).await.is_err(), "the state machine that saves snapshots was dropped");
     })
     .await;
 }

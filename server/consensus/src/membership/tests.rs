@@ -96,7 +96,7 @@ async fn leader_keeps_acting_until_transfer_completes() {
     };
     let (handed_over, at_the_end) = tokio::join!(handed_over, at_the_end);
     assert_eq!(handed_over, Ok(()));
-    assert!(at_the_end > term, "it may act as leader until somebody else is elected");
+    assert!(at_the_end > term, "it may act as leader until its successor is elected");
     group.stop().await;
 }
 
@@ -121,7 +121,7 @@ async fn leader_shutdown_under_load_is_prompt_and_lossless() {
         .collect();
     until(|| (texts(&group.server(2)).len() > 100).then_some(())).await;
     let stopped = tokio::time::timeout(STOP_WAIT_MAX, group.server(1).shutdown()).await;
-    assert!(stopped.is_ok(), "what others send never ends");
+    assert!(stopped.is_ok(), "shutdown must not wait for forwarded proposals to stop");
     // Either the transfer succeeded or an election follows: a recently elected leader may not be
     // able to transfer leadership immediately.
     until(|| [2, 3].iter().any(|id| group.server(*id).status().role == Role::Leader).then_some(())).await;

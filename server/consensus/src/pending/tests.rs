@@ -153,7 +153,7 @@ fn shutdown_reports_in_flight_proposals_as_timed_out() {
     pending.send(numbers[1]).unwrap();
     pending.is_in_no_log(numbers[1]);
     pending.close();
-    assert_eq!(sent_answer.try_recv(), Ok(Err(ProposeError::TimedOut)), "nobody said what became of it");
+    assert_eq!(sent_answer.try_recv(), Ok(Err(ProposeError::TimedOut)), "the outcome is unknown");
     assert_eq!(back_answer.try_recv(), Ok(Err(ProposeError::Unavailable)));
     assert_eq!(here_answer.try_recv(), Ok(Err(ProposeError::Unavailable)));
 }

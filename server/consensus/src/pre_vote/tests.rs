@@ -69,11 +69,15 @@ async fn pre_vote_accepts_only_voters_and_changes_no_state() {
     assert_eq!(answers, (Ok(LeaderHeard), Ok(LeaderHeard), Ok(LogTooShort), Err(PeerError::NotAMember { from: 9 })));
     (1..=3).for_each(|id| group.mesh.isolate(id));
     until(|| (follower.status().role == Role::Candidate && leader.leadership().borrow().is_none()).then_some(())).await;
-    assert_eq!(follower.status().leader, None, "it has given its leader up, in the same term");
+    assert_eq!(follower.status().leader, None, "the follower reports no leader, without a new term");
     assert_eq!(at_follower.pre_vote(voter(3), last).await, Ok(Granted));
     assert_eq!(at_leader.pre_vote(voter(3), last).await, Ok(GrantedByLeader));
     let later = LogId::new(openraft::CommittedLeaderId::new(99, 0), 99);
-    assert_eq!(at_leader.pre_vote(voter(3), Some(later)).await, Ok(Granted), "it does not speak for a later leader");
+    assert_eq!(
+        at_leader.pre_vote(voter(3), Some(later)).await,
+        Ok(Granted),
+        "its grant must not count for the followers of a later leader"
+    );
     assert_eq!(votes(), before);
     group.stop().await;
 }

@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(batch_delay.of(19, false, now + WAIT_MIN), Some(Delay { until, is_burst: false }));
         assert_eq!(batch_delay.of(20, false, now + WAIT_MIN), None);
         assert_eq!(batch_delay.of(3, false, now), Some(Delay { until, is_burst: false }));
-        assert_eq!(batch_delay.of(3, false, until), None, "those who were expected did not come");
+        assert_eq!(batch_delay.of(3, false, until), None, "the delay has expired");
         batch_delay.sent(3, now);
         assert_eq!(batch_delay.of(3, false, until), None);
     }

@@ -34,7 +34,7 @@ async fn forced_single_member_keeps_data_and_ignores_former_peers() {
     until(|| (leads(1) || leads(2)).then_some(())).await;
     write(&group.server(1), "of the old group").await.unwrap();
     write(&survivor, "of the new one").await.unwrap();
-    assert_eq!(survivor.status().term, status.term, "nobody of them disturbs it");
+    assert_eq!(survivor.status().term, status.term, "former peers do not change its term");
     assert!(!texts(&survivor).contains(&"of the old group".to_owned()));
     group.stop().await;
 }

@@ -175,20 +175,20 @@ impl Check<'_> {
         }
         if self.api < field.from {
             let first = field.from.first_minor();
-            return Some(format!("{target} has no such field, it exists from Kubernetes 1.{first}"));
+            return Some(format!("{target} has no such field, it was added in Kubernetes 1.{first}"));
         }
         if self.version.minor() < field.since_minor {
-            return Some(format!("{target} has no such field, it exists from Kubernetes 1.{}", field.since_minor));
+            return Some(format!("{target} has no such field, it was added in Kubernetes 1.{}", field.since_minor));
         }
         (self.api > field.until)
-            .then(|| format!("{target} has no such field, it ended with {}", field.until.api_version()))
+            .then(|| format!("{target} has no such field, it was removed after {}", field.until.api_version()))
     }
 
     fn shape(&mut self, path: &str, value: &Value, shape: Shape) {
         match shape {
             Shape::Owned(reason) => self.problem(path, format!("cannot be set here: {reason}")),
             Shape::Open => {}
-            Shape::Text => self.expect(path, value.is_string(), "text (put it in quotes)"),
+            Shape::Text => self.expect(path, value.is_string(), "a string (put it in quotes)"),
             Shape::Flag => self.expect(path, value.is_boolean(), "true or false"),
             Shape::Checked(check, wanted) => self.expect(path, value.as_str().is_some_and(check), wanted),
             Shape::Names => {
@@ -199,7 +199,7 @@ impl Check<'_> {
             Shape::Number => self.expect(path, value.is_number(), "a number (without quotes)"),
             Shape::TextMap => {
                 let texts = value.as_object().is_some_and(|map| map.values().all(Value::is_string));
-                self.expect(path, texts, "names with text (put numbers in quotes)");
+                self.expect(path, texts, "a map of strings (put numbers in quotes)");
             }
             Shape::Port => {
                 let fits = value.as_u64().is_some_and(|port| (1..=u64::from(u16::MAX)).contains(&port));
@@ -211,11 +211,11 @@ impl Check<'_> {
             }
             Shape::Texts | Shape::Union => {
                 let texts = value.as_array().is_some_and(|list| list.iter().all(Value::is_string));
-                self.expect(path, texts, "a list of text");
+                self.expect(path, texts, "a list of strings");
             }
             Shape::Gates => {
                 let gates = value.as_object().is_some_and(|map| map.values().all(Value::is_boolean));
-                self.expect(path, gates, "names with true or false");
+                self.expect(path, gates, "a map of names to true or false");
                 let why_not =
                     if path.starts_with("cluster.") { feature_gates::why_not_kubeadms } else { feature_gates::why_not };
                 for name in value.as_object().filter(|_| gates).into_iter().flat_map(Map::keys) {
@@ -242,11 +242,11 @@ impl Check<'_> {
     fn etcd(&mut self, etcd: &Value) {
         let external = &etcd["external"];
         if !external.is_null() && !etcd["local"].is_null() {
-            self.problem("cluster.etcd", "local and external exclude each other");
+            self.problem("cluster.etcd", "local and external are mutually exclusive");
         }
         let [authority, certificate, key] = ["caFile", "certFile", "keyFile"].map(|file| !external[file].is_null());
         if certificate != key {
-            self.problem("cluster.etcd.external", "certFile and keyFile need each other");
+            self.problem("cluster.etcd.external", "certFile and keyFile must be set together");
         } else if certificate && !authority {
             self.problem("cluster.etcd.external", "certFile and keyFile need caFile");
         }
@@ -270,7 +270,7 @@ impl Check<'_> {
 
     fn args(&mut self, path: &str, value: &Value, owned: &[(&str, &str)]) {
         let Some(args) = read_args(value) else {
-            return self.problem(path, "must be a list of {name, value}, or names with values, which are text");
+            return self.problem(path, "must be a list of {name, value} or a map, with string values");
         };
         let mut seen = BTreeSet::new();
         for arg in &args {
@@ -284,7 +284,7 @@ impl Check<'_> {
                 }
             }
             if name.is_empty() || name.len() != arg.name.len() {
-                self.problem(path, format!("{:?} must be a flag's name without dashes before it", arg.name));
+                self.problem(path, format!("{:?} must be a flag name without leading dashes", arg.name));
             } else if let Some((_, reason)) = owned.iter().find(|(owned, _)| *owned == name && !arg.is_for_all_nodes())
             {
                 self.problem(&format!("{path}.{name}"), format!("cannot be set here: {reason}"));

@@ -93,21 +93,21 @@ const IMAGE_REPOSITORY: Field = f(
     Checked(text::is_repository, "a registry and a path, such as registry.example.com/k8s, without https://"),
 );
 
-const API_VERSION: Field = f("apiVersion", Owned("it follows from the cluster's Kubernetes version"));
-const KIND: Field = f("kind", Owned("it follows from the section of the cluster file"));
+const API_VERSION: Field = f("apiVersion", Owned("it is derived from the cluster's Kubernetes version"));
+const KIND: Field = f("kind", Owned("it is derived from the section of the cluster file"));
 /// A dry run exits with 0 without doing anything, which Muster would mistake for a successful join.
 const DRY_RUN: Field =
-    f("dryRun", Owned("Muster would take a dry run for the real thing (use a rehearsal)")).from(V1Beta4);
+    f("dryRun", Owned("Muster would mistake a dry run for a real one (use a simulation)")).from(V1Beta4);
 
 /// The fields of `InitConfiguration`.
 pub(super) const INIT: &[Field] = &[
     API_VERSION,
     KIND,
     DRY_RUN,
-    f("bootstrapTokens", Owned("Muster makes the tokens (see `muster token`)")),
+    f("bootstrapTokens", Owned("Muster creates the tokens (see `muster token`)")),
     f("nodeRegistration", Tree(NODE_REGISTRATION)),
     f("localAPIEndpoint", Tree(LOCAL_API)),
-    f("certificateKey", Owned("Muster makes the certificate key")),
+    f("certificateKey", Owned("Muster generates the certificate key")),
     // v1beta2 lacks this field, so it is passed as `--skip-phases` there.
     f("skipPhases", Union),
     f("patches", Tree(PATCHES)).from(V1Beta3),
@@ -120,7 +120,7 @@ pub(super) const JOIN: &[Field] = &[
     KIND,
     DRY_RUN,
     f("nodeRegistration", Tree(NODE_REGISTRATION)),
-    f("caCertPath", Owned("it follows from the cluster's certificates folder")),
+    f("caCertPath", Owned("it is derived from the cluster's certificates directory")),
     f("discovery", Tree(DISCOVERY)),
     f("controlPlane", Owned("it is set for the nodes of control-plane pools")),
     f("skipPhases", Union),
@@ -131,14 +131,14 @@ pub(super) const JOIN: &[Field] = &[
 /// The fields of `localAPIEndpoint`. The port applies to all control-plane nodes, including those
 /// that join later.
 const LOCAL_API: &[Field] = &[
-    f("advertiseAddress", Owned("it differs from node to node: write the node's own (spec.pools[].nodes[].address)")),
+    f("advertiseAddress", Owned("it differs from node to node: set it per node (spec.pools[].nodes[].address)")),
     f("bindPort", Port),
 ];
 
 const DISCOVERY: &[Field] = &[
-    f("bootstrapToken", Owned("Muster makes the tokens (discovery is set on the pool)")),
+    f("bootstrapToken", Owned("Muster creates the tokens (discovery is set on the pool)")),
     f("file", Owned("Muster writes the discovery file (discovery is set on the pool)")),
-    f("tlsBootstrapToken", Owned("Muster makes the tokens (discovery is set on the pool)")),
+    f("tlsBootstrapToken", Owned("Muster creates the tokens (discovery is set on the pool)")),
     f("timeout", Duration).until(V1Beta3),
 ];
 
@@ -156,11 +156,11 @@ const KUBELET_ARGS_OWNED: &[(&str, &str)] = &[
     ("hostname-override", "it is the node's name in Muster"),
     (
         "provider-id",
-        "it differs from node to node: write the node's own, or none for its pool (providerID in spec.pools)",
+        "it differs from node to node: set it per node, or to none for the pool (providerID in spec.pools)",
     ),
-    ("node-ip", "it differs from node to node: write the node's own (spec.pools[].nodes[].address)"),
-    ("kubeconfig", "kubeadm and Muster rely on its place"),
-    ("bootstrap-kubeconfig", "kubeadm and Muster rely on its place"),
+    ("node-ip", "it differs from node to node: set it per node (spec.pools[].nodes[].address)"),
+    ("kubeconfig", "kubeadm and Muster rely on its default path"),
+    ("bootstrap-kubeconfig", "kubeadm and Muster rely on its default path"),
 ];
 
 const TAINT: &[Field] = &[f("key", Text), f("value", Text), f("effect", Text), f("timeAdded", Text)];
@@ -192,7 +192,7 @@ pub(super) const CLUSTER: &[Field] = &[
     f("scheduler", Tree(COMPONENT)),
     f("dns", Tree(DNS)),
     f("proxy", Tree(PROXY)).from(V1Beta4),
-    f("certificatesDir", Owned("Muster lays the certificates down there")),
+    f("certificatesDir", Owned("Muster writes the certificates there")),
     IMAGE_REPOSITORY,
     f("useHyperKubeImage", Flag).until(V1Beta2),
     f("featureGates", Gates),

@@ -9,7 +9,7 @@ const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
 /// The error returned when a string is not a valid taint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no taint; write it like dedicated=gpu:NoSchedule (or PreferNoSchedule, NoExecute)")]
+#[error("{0:?} is not a valid taint; write it like dedicated=gpu:NoSchedule (or PreferNoSchedule, NoExecute)")]
 pub struct TaintError(String);
 
 impl Taint {

@@ -57,19 +57,22 @@ const NAMES_SHOWN: usize = 10;
 
 pub(super) fn judge(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFields, verdict: &mut Verdict) {
     if written.endpoint().is_none() {
-        let why = "the cluster has no controlPlaneEndpoint, without which kubeadm adds no control plane to it: set one \
-                   in the ConfigMap kubeadm-config, and have the API servers' certificates name it";
+        let why = "the cluster has no controlPlaneEndpoint, which kubeadm needs to add a control plane: set one in the \
+             ConfigMap kubeadm-config, and add it to the API server certificates";
         verdict.workers_only.push(why.to_owned());
     }
     let folder = written.whole["certificatesDir"].as_str().unwrap_or_default().trim_end_matches('/');
     if !folder.is_empty() && folder != DEFAULT_CERTIFICATES_DIR {
         verdict.workers_only.push(format!(
-            "its certificatesDir is {}, and Muster puts the keys of a control plane only into {DEFAULT_CERTIFICATES_DIR} (docs/kubespray.md)",
+            "its certificatesDir is {}, but Muster only writes control-plane keys to {DEFAULT_CERTIFICATES_DIR} \
+             (docs/kubespray.md)",
             word(folder)
         ));
     }
     if !survey.nodes.is_empty() && survey.control_planes.as_ref().is_some_and(Vec::is_empty) {
-        verdict.workers_only.push("none of its Nodes is a control plane: that runs elsewhere".to_owned());
+        verdict
+            .workers_only
+            .push("the cluster has no control-plane Nodes: its control plane runs elsewhere".to_owned());
     }
     versions(survey, written, verdict);
     subnets(survey, written, fields, verdict);
@@ -107,7 +110,8 @@ fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFiel
         && !subnet.contains(&address)
     {
         verdict.workers_only.push(format!(
-            "the Service kubernetes has {address}, which is not in the service subnet {subnet} of kubeadm-config: correct that with {UPLOAD}"
+            "the kubernetes Service has the address {address}, which is not in the service subnet {subnet} of \
+             kubeadm-config: correct that with {UPLOAD}"
         ));
     }
     let pods = of_flag(MANAGER, "cluster-cidr", &written.networking.pod_subnet);
@@ -117,7 +121,8 @@ fn subnets(survey: &Survey, written: &ClusterConfiguration, fields: &KubeadmFiel
     let mut parts = survey.nodes.iter().filter_map(|node| node["spec"]["podCIDR"].as_str()?.parse::<IpNet>().ok());
     if let Some(part) = parts.find(|part| !pods.iter().any(|subnet| subnet.contains(part))) {
         verdict.workers_only.push(format!(
-            "a Node has {part} for its Pods, which is not in the Pod subnet of kubeadm-config: correct that with {UPLOAD}"
+            "a Node has the Pod CIDR {part}, which is not in the Pod subnet of kubeadm-config: correct that with \
+             {UPLOAD}"
         ));
     }
 }
@@ -153,7 +158,8 @@ fn flags(survey: &Survey, fields: &KubeadmFields, verdict: &mut Verdict) {
     };
     if let Some((name, _)) = survey.api_servers.iter().flat_map(flags_of).find(differs) {
         verdict.notes.push(format!(
-            "an API server runs with another --{} than a new one would get from kubeadm-config: correct that with {UPLOAD}",
+            "an API server runs with a different --{} than a new one would get from kubeadm-config: correct that \
+             with {UPLOAD}",
             word(name)
         ));
     }
@@ -175,13 +181,14 @@ pub(super) fn what_they_need(fields: &KubeadmFields, verdict: &mut Verdict) {
     let files: Vec<String> = files.map(|needed| word(&needed.file)).collect();
     if !files.is_empty() {
         verdict.notes.push(format!(
-            "each new control plane must have {} before it joins: copy that from one that runs",
+            "each new control plane must have {} before it joins: copy from an existing control plane",
             files.join(", ")
         ));
     }
     let endpoints = fields.cluster["etcd"]["external"]["endpoints"].as_array().into_iter().flatten();
     if endpoints.filter_map(Value::as_str).any(|url| is_every_nodes(host(url))) {
-        let note = "kubeadm-config looks for etcd on each control plane itself, and kubeadm starts none on a new one";
+        let note = "kubeadm-config expects external etcd at a node-local address, but kubeadm starts no etcd on a new \
+             control plane";
         verdict.notes.push(note.to_owned());
     }
 }

@@ -121,14 +121,17 @@ fn missing_node_prerequisites_are_reported() {
         (Survey { kubelet: Seen::There("address: 192.0.2.11".into()), ..plain() }, "kubelet.address in kubelet-config"),
         (Survey { proxy_kubeconfig: kubeconfig("127.0.0.1:6443"), ..plain() }, "kube-proxy looks for the API"),
         (Survey { cluster_info: kubeconfig("192.0.2.11:6443"), ..plain() }, "cluster-info names 192.0.2.11:6443"),
-        (Survey { cluster_info: String::new(), ..written("k8s.site.example", "192.0.2.11") }, "is one control plane"),
+        (
+            Survey { cluster_info: String::new(), ..written("k8s.site.example", "192.0.2.11") },
+            "is a single control plane",
+        ),
         (written("v1beta4", "v1beta2"), "kubeadm config migrate"),
         (written("registry.k8s.io", "k8s.gcr.io"), "would get k8s.gcr.io/kube-apiserver:v1.34.3"),
         (with("scheduler: { extraArgs: { config: /etc/kubernetes/s.yaml } }"), "must have /etc/kubernetes/s.yaml"),
-        (with("etcd: { external: { endpoints: ['https://127.0.0.1:2379'] } }"), "starts none"),
+        (with("etcd: { external: { endpoints: ['https://127.0.0.1:2379'] } }"), "starts no etcd"),
         (with("etcd: { external: { certFile: /etc/etcd/node-cp1.pem } }"), "one node's name"),
         (with_flag("--oidc-client-id=canary"), "without them: oidc-client-id"),
-        (with_node(json!({ "spec": { "providerID": "kind://docker/kind/kind-control-plane" } })), "kind made it"),
+        (with_node(json!({ "spec": { "providerID": "kind://docker/kind/kind-control-plane" } })), "created by kind"),
     ] {
         let Verdict { workers_only, notes } = survey.verdict(true);
         assert!(workers_only.is_empty() && notes.len() == 1 && notes[0].contains(said), "{said}: {notes:#?}");
@@ -216,10 +219,10 @@ fn join_blockers_are_reported_with_fix() {
         (pod_with(0, "status", down.clone()), "kube-controller-manager", "check-expiration"),
         (pod_with(1, "status", down.clone()), "etcd is not ready", "member remove"),
         (pod_with(1, "metadata", Value::Null), "advertise-client-urls", "etcd.external"),
-        (manager("--cluster-signing-key-file="), "external authority", "get csr"),
+        (manager("--cluster-signing-key-file="), "external CA", "get csr"),
         (manager("--controllers=*"), "bootstrapsigner", "discovery: file"),
         (with_flag("--anonymous-auth=false"), "anonymous-auth=false", "discovery: file"),
-        (with_flag("--enable-bootstrap-token-auth=false"), "such tokens", "set it to true"),
+        (with_flag("--enable-bootstrap-token-auth=false"), "bootstrap tokens", "set it to true"),
         (with_flag("--service-account-issuer=https://canary"), "--service-account-issuer", "upload-config"),
         (with_flag("--enable-admission-plugins=NodeRestriction,canary"), "admission-plugins", "upload-config"),
     ] {

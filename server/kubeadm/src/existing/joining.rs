@@ -14,19 +14,23 @@ use crate::pin::pins_of_pem;
 pub const NEEDED: [(&str, &str); 4] = [
     (
         "/apis/rbac.authorization.k8s.io/v1/clusterroles/kubeadm:get-nodes",
-        "ClusterRole kubeadm:get-nodes does not exist, and no machine joins without it: `kubeadm init phase bootstrap-token` on a control plane makes it",
+        "ClusterRole kubeadm:get-nodes does not exist, so machines can't join: create it with `kubeadm init phase \
+         bootstrap-token` on a control plane",
     ),
     (
         "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles/kubeadm:nodes-kubeadm-config",
-        "Role kubeadm:nodes-kubeadm-config does not exist, and no machine joins without it: `kubeadm init phase upload-config kubeadm --config FILE` on a control plane makes it",
+        "Role kubeadm:nodes-kubeadm-config does not exist, so machines can't join: create it with `kubeadm init \
+         phase upload-config kubeadm --config FILE` on a control plane",
     ),
     (
         "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/roles/kubeadm:kubelet-config",
-        "Role kubeadm:kubelet-config does not exist, and no machine joins without it: `kubeadm init phase upload-config kubelet --config FILE` on a control plane makes it",
+        "Role kubeadm:kubelet-config does not exist, so machines can't join: create it with `kubeadm init phase \
+         upload-config kubelet --config FILE` on a control plane",
     ),
     (
         "/api/v1/namespaces/kube-public/configmaps/cluster-info",
-        "ConfigMap cluster-info does not exist, and machines that discover by token need it: `kubeadm init phase bootstrap-token` on a control plane makes it",
+        "ConfigMap cluster-info does not exist, so token discovery fails: create it with `kubeadm init phase \
+         bootstrap-token` on a control plane",
     ),
 ];
 
@@ -53,11 +57,13 @@ impl Survey {
             |name, value| self.api_servers.iter().any(|pod| flags_of(pod).get(name).is_some_and(|it| *it == value));
         note(
             api_has("enable-bootstrap-token-auth", "false"),
-            "an API server runs with --enable-bootstrap-token-auth=false, and machines join by such tokens: set it to true in its manifest",
+            "an API server runs with --enable-bootstrap-token-auth=false, but machines join with bootstrap tokens: \
+             set it to true in its manifest",
         );
         note(
             api_has("anonymous-auth", "false"),
-            "an API server runs with --anonymous-auth=false, so discovery by token fails: keep `discovery: file` in the pools",
+            "an API server runs with --anonymous-auth=false, so token discovery fails: keep `discovery: file` in \
+             the pools",
         );
         let managers = self.pods_of("kube-controller-manager");
         let all = |is_so: &dyn Fn(&Value) -> bool| !managers.is_empty() && managers.iter().all(|pod| is_so(pod));
@@ -73,7 +79,8 @@ impl Survey {
         };
         note(
             all(&|pod| !signs(pod)),
-            "its controller managers have no --cluster-signing-key-file, as with an external authority: a machine joins only if another signer issues its kubelet's certificate (`kubectl get csr`)",
+            "its controller managers have no --cluster-signing-key-file, as with an external CA: a machine joins \
+             only if another signer issues its kubelet's certificate (`kubectl get csr`)",
         );
         note(
             all(&|pod| {
@@ -81,11 +88,13 @@ impl Survey {
                     .get("controllers")
                     .is_some_and(|list| list.replace("p-s", "ps").contains("bootstrapsigner"))
             }),
-            "its controller managers run without bootstrapsigner, so discovery by token fails: add it to --controllers, or keep `discovery: file` in the pools",
+            "its controller managers run without bootstrapsigner, so token discovery fails: add it to \
+             --controllers, or keep `discovery: file` in the pools",
         );
         note(
             matches!(self.kubelet, Seen::There(_)) && !self.kubelet_fields().is_object(),
-            "ConfigMap kubelet-config holds no YAML that can be read, and no machine joins: correct it with `kubectl -n kube-system edit configmap kubelet-config`",
+            "ConfigMap kubelet-config holds no valid YAML, so machines can't join: correct it with `kubectl -n \
+             kube-system edit configmap kubelet-config`",
         );
     }
 
@@ -98,13 +107,15 @@ impl Survey {
         let members = self.pods_of("etcd");
         if let Some(down) = self.control_planes.iter().flatten().chain(members.iter().copied()).find(|it| is_down(it)) {
             notes.push(format!(
-                "{} is not ready, and etcd takes no new member while one is away: bring it back, or remove it with `etcdctl member remove` and `kubectl delete node`",
+                "{} is not ready, and etcd accepts no new member while one is unreachable: bring it back, or \
+                 remove it with `etcdctl member remove` and `kubectl delete node`",
                 name(down)
             ));
         }
         if !self.static_pods.is_empty() && members.iter().all(|pod| pod["metadata"]["annotations"][OF_ETCD].is_null()) {
             notes.push(format!(
-                "no Pod of etcd has the annotation {OF_ETCD}, by which a new control plane finds etcd: add it in etcd.yaml of each control plane, or name an etcd that runs elsewhere as etcd.external in kubeadm-config"
+                "no etcd Pod has the annotation {OF_ETCD}, which a new control plane needs to find etcd: add it to \
+                 etcd.yaml on each control plane, or set etcd.external in kubeadm-config if etcd is external"
             ));
         }
     }
@@ -115,7 +126,8 @@ impl Survey {
         let info: Value = serde_saphyr::from_str(&self.cluster_info).ok()?;
         let published = STANDARD.decode(info["clusters"][0]["cluster"]["certificate-authority-data"].as_str()?).ok()?;
         let (published, own) = (pins_of_pem(&published).ok()?, pins_of_pem(authority.as_bytes()).ok()?);
-        let note = "cluster-info has another authority than the API server, as after a rotation, so discovery by token fails: put ca.crt there with `kubectl -n kube-public edit configmap cluster-info`";
+        let note = "cluster-info has a different CA than the API server, for example after a rotation, so token discovery \
+             fails: put ca.crt there with `kubectl -n kube-public edit configmap cluster-info`";
         (!published.iter().any(|pin| own.contains(pin))).then(|| note.to_owned())
     }
 }

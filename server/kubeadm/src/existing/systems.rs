@@ -9,18 +9,18 @@ use super::{Survey, Verdict};
 /// Distributions that do not use kubeadm, each as its marker, its name and a hint on how to add
 /// nodes.
 const FOREIGN: [(&str, &str, &str); 12] = [
-    ("+k3s", "k3s", "`k3s agent` adds one"),
-    ("+rke2", "RKE2", "`rke2 agent` adds one"),
-    ("+k0s", "k0s", "`k0s worker` adds one"),
-    ("-eks-", "Amazon EKS", "its node groups and hybrid nodes add them"),
-    ("-gke.", "Google GKE", "its node pools add them"),
-    ("kubernetes.azure.com/", "Azure AKS", "its node pools add them"),
-    ("kops.k8s.io/", "kOps", "its instance groups add them"),
-    ("Talos", "Talos", "`talosctl apply-config` adds one"),
-    ("node.openshift.io/", "OpenShift", "its own installer adds them"),
-    ("microk8s.io/", "MicroK8s", "`microk8s add-node` adds one"),
-    ("rke.cattle.io/", "RKE", "`rke up` adds them"),
-    ("doks.digitalocean.com/", "DigitalOcean Kubernetes", "its node pools add them"),
+    ("+k3s", "k3s", "use `k3s agent`"),
+    ("+rke2", "RKE2", "use `rke2 agent`"),
+    ("+k0s", "k0s", "use `k0s worker`"),
+    ("-eks-", "Amazon EKS", "use its node groups or hybrid nodes"),
+    ("-gke.", "Google GKE", "use its node pools"),
+    ("kubernetes.azure.com/", "Azure AKS", "use its node pools"),
+    ("kops.k8s.io/", "kOps", "use its instance groups"),
+    ("Talos", "Talos", "use `talosctl apply-config`"),
+    ("node.openshift.io/", "OpenShift", "use its own installer"),
+    ("microk8s.io/", "MicroK8s", "use `microk8s add-node`"),
+    ("rke.cattle.io/", "RKE", "use `rke up`"),
+    ("doks.digitalocean.com/", "DigitalOcean Kubernetes", "use its node pools"),
 ];
 
 /// Tools that run a kubeadm cluster in containers or virtual machines on a single host.
@@ -48,11 +48,13 @@ pub(super) fn foreign(survey: &Survey) -> Option<(&'static str, &'static str)> {
 /// Reports the limitations of a kubeadm cluster that kind, minikube or Cluster API created.
 pub(super) fn judge(survey: &Survey, verdict: &mut Verdict) {
     if let Some((_, name)) = LOCAL.into_iter().find(|(mark, _)| has_mark(survey, mark)) {
-        let note = format!("{name} made it: usually only the machines in {name}'s own network reach its endpoint");
+        let note = format!(
+            "the cluster was created by {name}: usually only machines in {name}'s own network can reach its endpoint"
+        );
         verdict.notes.push(note);
     }
     if has_mark(survey, CLUSTER_API) {
-        let why = "Cluster API manages its control planes, and removes members of etcd that have no Machine";
+        let why = "Cluster API manages its control planes, and removes etcd members that have no Machine";
         verdict.workers_only.push(why.to_owned());
     }
 }

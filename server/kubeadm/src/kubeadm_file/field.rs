@@ -24,7 +24,9 @@ fn real_world_files_convert_or_give_actionable_error() {
     }
     assert!(is_kubeadm_file(&text("a-flatcar")), "its first document is the kubelet's");
     assert!(read(&text("a-flatcar")).unwrap_err().to_string().contains("add kubernetesVersion"));
-    assert!(read(&text("f-old-and-stable")).unwrap_err().to_string().contains("\"stable\" is no Kubernetes version"));
+    assert!(
+        read(&text("f-old-and-stable")).unwrap_err().to_string().contains("\"stable\" is not a Kubernetes version")
+    );
     assert_eq!(read(&text("b-configmap")).unwrap().spec.kubernetes.endpoint, "198.51.100.10:9090");
 }
 

@@ -16,7 +16,7 @@ fn spec(yaml: &str) -> ClusterSpec {
         }
     }
     let spec = ClusterSpec::from_json(&tree.to_string()).unwrap();
-    assert_eq!(cluster_spec::faults(&spec), [], "each value is right alone: {yaml}");
+    assert_eq!(cluster_spec::faults(&spec), [], "each value is valid on its own: {yaml}");
     spec
 }
 
@@ -177,11 +177,11 @@ fn possibly_intentional_conflicts_only_warn() {
         (networks(V4, "10.32.0.0/16") + ", " + &kubelet("clusterDNS: [10.96.0.10]"), "DNS is 10.32.0.10"),
         (networks("", "fd01::/112") + ", " + &kubelet("clusterDNS: [10.96.0.10]"), "DNS is fd01::a"),
         (networks(V4, "") + ", " + &kubelet("maxPods: 500"), "addresses for 253"),
-        (manager(V4, "", "node-cidr-mask-size: 26"), "takes 110 Pods"),
+        (manager(V4, "", "node-cidr-mask-size: 26"), "allows 110 Pods"),
         (manager(V4, "", "cluster-cidr: 10.245.0.0/16"), "is not the Pod subnet"),
         (kubelet("clusterDomain: site.example"), "DNS serves cluster.local"),
-        (format!("kubernetes: {{ endpoint: '192.0.2.11:6443' }}, {two}"), "is a alone"),
-        ("kubernetes: { endpoint: 'localhost:6443' }".into(), "each machine itself"),
+        (format!("kubernetes: {{ endpoint: '192.0.2.11:6443' }}, {two}"), "points only to a:"),
+        ("kubernetes: { endpoint: 'localhost:6443' }".into(), "is a node-local address"),
         ("kubernetes: { version: v1.34.3+fips.1 }".into(), "imageRepository"),
         (format!("{two}, {}", kubelet("tlsCertFile: /etc/ssl/a.pem")), "one node's name"),
     ] {

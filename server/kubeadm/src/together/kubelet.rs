@@ -70,7 +70,7 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     for flags in &settings.flags {
         let keys = flags.get("node-labels").into_iter().flat_map(|list| list.split(','));
         for key in keys.filter_map(|pair| pair.split('=').next()).filter(|key| !kubelet_may_set(key)) {
-            let problem = format!("a kubelet does not start with the label {key}: write it in a pool's labels");
+            let problem = format!("the kubelet fails to start with the label {key}: set it in a pool's labels instead");
             found.refuse(&flags.path_of("node-labels"), problem);
         }
     }
@@ -122,7 +122,7 @@ fn reservations(settings: &Settings<'_>, refuse: &mut impl FnMut(bool, &str, &st
         let has_group = settings.is_set(&format!("{field}Cgroup"), &format!("{flag}-cgroup"));
         let is_enforced = enforced.is_some_and(|list| list.iter().any(|name| name == flag));
         refuse(is_enforced && !has_group, "enforceNodeAllocatable", &format!("{flag} needs {field}Cgroup"));
-        refuse(has_cpus && has_group, "reservedSystemCPUs", &format!("excludes {field}Cgroup"));
+        refuse(has_cpus && has_group, "reservedSystemCPUs", &format!("can't be combined with {field}Cgroup"));
         reserves_cpu |= !fields[field]["cpu"].is_null() || settings.flag(flag).is_some();
         let mut amounts = fields[field].as_object().into_iter().flatten().filter_map(|(_, amount)| amount.as_str());
         refuse(amounts.any(|amount| amount.ends_with(['B', 'b', '%'])), field, "takes amounts such as 500m or 1Gi");
@@ -161,11 +161,12 @@ fn against_kubeadm(settings: &Settings<'_>, found: &mut Findings) {
         ("kubelet.authentication.x509.clientCAFile", &settings.fields["authentication"]["x509"]["clientCAFile"], &ca),
     ] {
         if value.as_str().is_some_and(|own| !own.is_empty() && own.trim_end_matches('/') != kubeadms) {
-            found.warn(path, format!("kubeadm writes {kubeadms}, and the kubelet would look elsewhere"));
+            found.warn(path, format!("differs from {kubeadms}, which is where kubeadm writes"));
         }
     }
     if settings.fields["registerNode"] == false {
-        found.warn("kubelet.registerNode", "kubeadm waits for the Node, which somebody else must then make");
+        found
+            .warn("kubelet.registerNode", "is false, but kubeadm waits for the Node, so something else must create it");
     }
 }
 
@@ -176,7 +177,8 @@ fn against_networks(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Fin
         let room = (1_u64 << subnet.max_prefix_len().saturating_sub(mask).min(32)).saturating_sub(3);
         if room < most {
             let problem = format!(
-                "a node takes {most} Pods, and its /{mask} of {subnet} has addresses for {room}: lower this, or give nodes larger parts (node-cidr-mask-size)"
+                "a node allows {most} Pods, but its /{mask} of {subnet} has addresses for {room}: lower this \
+                 value, or use larger node CIDRs (node-cidr-mask-size)"
             );
             found.warn("kubelet.maxPods", problem);
         }
@@ -186,7 +188,7 @@ fn against_networks(spec: &ClusterSpec, settings: &Settings<'_>, found: &mut Fin
     let domain = if domain.is_empty() { "cluster.local" } else { domain };
     let own = settings.flag("cluster-domain").or(settings.fields["clusterDomain"].as_str());
     if own.is_some_and(|own| !own.is_empty() && own.trim_end_matches('.') != domain) {
-        found.warn("kubelet.clusterDomain", format!("DNS serves {domain}, so Pods would find no Service by its name"));
+        found.warn("kubelet.clusterDomain", format!("DNS serves {domain}, so Pods could not resolve Service names"));
     }
     let listed = settings.fields["clusterDNS"].as_array().into_iter().flatten().filter_map(Value::as_str);
     let own = settings.flag("cluster-dns").map_or_else(|| listed.collect(), |list| list.split(',').collect::<Vec<_>>());
@@ -206,7 +208,11 @@ fn of_dns(spec: &ClusterSpec, servers: &[&str]) -> Option<(Weight, String)> {
     // A node-local DNS cache uses a link-local address.
     let is_cache = |address: &IpAddr| matches!(address, IpAddr::V4(address) if address.is_link_local());
     let server = servers.first().filter(|_| !servers.iter().any(|it| *it == kubeadms || is_cache(it)))?;
-    let place = if services.iter().any(|it| it.contains(server)) { "is another Service" } else { "is no Service" };
+    let place = if services.iter().any(|it| it.contains(server)) {
+        "is a different Service address"
+    } else {
+        "is not a Service address"
+    };
     let problem = format!("{server} {place}: the cluster's DNS is {kubeadms}, in the service subnet {first}");
     Some((Weight::Warned, format!("{problem}; leave this out, and kubeadm sets it")))
 }

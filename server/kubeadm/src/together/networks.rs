@@ -88,7 +88,9 @@ pub fn other_pod_subnet(spec: &ClusterSpec, manifest: &str) -> Option<String> {
     let words = marked.flatten().flat_map(|line| line.split([' ', '"', '\'', ',']));
     let mut named = words.filter_map(|word| word.parse::<IpNet>().ok()).filter(|subnet| !is_ipv6(subnet));
     let other = named.find(|subnet| subnet.trunc() != pods)?;
-    Some(format!("it names {other} for Pods, and the cluster's Pod subnet is {pods}: write the same in both"))
+    Some(format!(
+        "the manifest uses {other} for Pods, but the cluster's Pod subnet is {pods}: use the same subnet in both"
+    ))
 }
 
 pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
@@ -102,7 +104,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
         if networks.services.iter().all(|subnet| is_ipv6(subnet) != address.is_ipv6()) {
             let (own, other) = (family(address.is_ipv6()), family(!address.is_ipv6()));
             let problem = format!(
-                "is {own}, and the service subnet {other}: an API server starts only on a machine with an {other} address"
+                "is {own}, but the service subnet is {other}: an API server starts only on a machine with an \
+                 {other} address"
             );
             found.add(Weight::Warned, "kubernetes.endpoint", problem);
         }
@@ -110,7 +113,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     for (field, subnets) in [(field, &networks.pods), ("kubernetes.serviceSubnet", &networks.services)] {
         if let Some(subnet) = subnets.iter().find(|subnet| !is_for_sites(subnet)) {
             let problem = format!(
-                "{subnet} is no private network, and the cluster will not reach others who have these addresses: take one of 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16"
+                "{subnet} is not a private range, so the cluster can't reach external hosts with these addresses: \
+                 use a subnet of 10.0.0.0/8, 172.16.0.0/12 or 192.168.0.0/16"
             );
             found.add(Weight::Warned, field, problem);
         }
@@ -149,12 +153,14 @@ fn against_each_other(networks: &Networks, field: &str, found: &mut Findings) {
         let weight = if services.first() == Some(subnet) { Weight::RefusedAtFirst } else { Weight::Warned };
         let family = family(is_ipv6(subnet));
         let problem = format!(
-            "has no {family} subnet, so Services in {subnet} can't lead to any Pod: give podSubnet and serviceSubnet the same families"
+            "has no {family} subnet, so Services in {subnet} can't reach any Pod: give podSubnet and serviceSubnet \
+             the same families"
         );
         found.add(weight, field, problem);
     } else if is_ipv6(first) != networks.is_ipv6() {
         let (own, other) = (family(is_ipv6(first)), family(networks.is_ipv6()));
-        let problem = format!("begins with {own}, and the service subnet with {other}: write both in the same order");
+        let problem =
+            format!("lists {own} first, but the service subnet lists {other} first: write both in the same order");
         found.add(Weight::Warned, field, problem);
     }
 }
@@ -166,7 +172,7 @@ fn written_twice(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) 
         [("podSubnet", &own.pod_subnet), ("serviceSubnet", &own.service_subnet), ("dnsDomain", &own.dns_domain)]
     {
         if spec.kubeadm.cluster["networking"][name].as_str().is_some_and(|theirs| !own.is_empty() && theirs != own) {
-            let problem = format!("differs from spec.kubernetes.{name}, and counts instead of it: write one of them");
+            let problem = format!("differs from spec.kubernetes.{name} and overrides it: set only one of them");
             found.warn(&format!("cluster.networking.{name}"), problem);
         }
     }
@@ -203,22 +209,28 @@ fn masks(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let mut given = of_families.into_iter().filter(|(_, name)| flags.get(name).is_some());
     let Some(mask) = flags.get(MASK) else {
         for (of_ipv6, name) in given.filter(|(of_ipv6, _)| networks.pods.iter().all(|it| is_ipv6(it) != *of_ipv6)) {
-            let problem = format!("the Pod subnet has no {}, and the controller manager refuses this", family(of_ipv6));
+            let problem =
+                format!("the Pod subnet has no {} range, so the controller manager rejects this flag", family(of_ipv6));
             found.refuse(&flags.path_of(name), problem);
         }
         return;
     };
     let problem = match (networks.pods.as_slice(), mask.parse::<u8>()) {
-        ([_, _], _) => format!("is not for dual-stack: write {MASK}-ipv4 and {MASK}-ipv6"),
-        _ if given.next().is_some() => format!("excludes {MASK}-ipv4 and {MASK}-ipv6: write only one of them"),
+        ([_, _], _) => format!("is not allowed with dual-stack: use {MASK}-ipv4 and {MASK}-ipv6"),
+        _ if given.next().is_some() => {
+            format!("can't be combined with {MASK}-ipv4 or {MASK}-ipv6: set only one of them")
+        }
         ([pods], Ok(mask)) if mask < pods.prefix_len() || mask > pods.max_prefix_len() => {
-            format!("a node's part of /{mask} does not fit into the Pod subnet {pods}")
+            format!("a /{mask} node CIDR does not fit into the Pod subnet {pods}")
         }
         ([pods], Ok(mask)) if is_ipv6(pods) && mask - pods.prefix_len() > NODE_BITS_MAX => {
-            format!("/{mask} divides {pods} into too many parts: at most {NODE_BITS_MAX} bits may lie between")
+            format!(
+                "/{mask} divides {pods} into too many node CIDRs: the prefix lengths may differ by at most \
+                 {NODE_BITS_MAX}"
+            )
         }
         (_, Ok(_)) => return,
-        (_, Err(_)) => "must be the length of a prefix, such as 24".to_owned(),
+        (_, Err(_)) => "must be a prefix length, such as 24".to_owned(),
     };
     found.refuse(&flags.path_of(MASK), problem);
 }

@@ -25,7 +25,8 @@ pub fn check_node_name(name: &NodeName) -> Result<(), String> {
     }
     let length = name.as_str().len();
     Err(format!(
-        "{name} has {length} characters: the kubelet puts the name into the label {HOSTNAME_LABEL}, which takes 63, and the Node would never register; write it without its domain"
+        "{name} has {length} characters: the kubelet puts the name into the label {HOSTNAME_LABEL}, which allows \
+         63, so the Node would never register; omit the domain"
     ))
 }
 
@@ -38,7 +39,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             found.add(Weight::Refused, &format!("pools[{number}].labels"), problem);
         }
         if !pool.taints.is_empty() && !spec.kubeadm.join["nodeRegistration"]["taints"].is_null() {
-            let problem = "kubeadm.join.nodeRegistration.taints counts instead when a Node registers: leave that out";
+            let problem =
+                "kubeadm.join.nodeRegistration.taints overrides these taints when a Node registers: remove that field";
             found.add(Weight::Warned, &format!("pools[{number}].taints"), problem);
         }
         for (at, node) in pool.nodes.iter().enumerate() {
@@ -65,7 +67,10 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
 fn of_addresses(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(Weight, String)> {
     let first = node.addresses().next()?;
     if let Some(address) = node.addresses().find(|address| !is_reachable(*address)) {
-        return Some((Weight::Refused, format!("{address} is no address at which others can reach a node")));
+        return Some((
+            Weight::Refused,
+            format!("{address} can't be a node address: it is unreachable from other nodes"),
+        ));
     }
     if let Some((weight, problem)) = node.addresses().find_map(|address| networks.holding(address)) {
         return Some((weight, format!("{problem}: {APART}")));
@@ -75,17 +80,22 @@ fn of_addresses(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(W
     if pool.role == Role::ControlPlane && !has(networks.is_ipv6()) {
         let subnet = networks.services.first().map(|subnet| format!(", {subnet}")).unwrap_or_default();
         let problem = format!(
-            "{name} has {first} and no {wanted} address, and an API server needs one of the family of the first service subnet{subnet}: change this, or spec.kubernetes.serviceSubnet"
+            "{name} has {first} and no {wanted} address, but an API server needs an address in the family of the \
+             first service subnet{subnet}: change the address or spec.kubernetes.serviceSubnet"
         );
         return Some((Weight::Refused, problem));
     }
     if let Some(subnet) = networks.services.iter().find(|subnet| !has(is_ipv6(subnet))) {
         let lacking = family(is_ipv6(subnet));
-        let problem = format!("{name} registers without an {lacking} address, although Services have that family");
+        let problem = format!("{name} registers without an {lacking} address, although Services use that family");
         return Some((Weight::Warned, problem));
     }
-    (first.is_ipv6() != networks.is_ipv6())
-        .then(|| (Weight::Warned, format!("the service subnet begins with {wanted}: write that of {name} first too")))
+    (first.is_ipv6() != networks.is_ipv6()).then(|| {
+        (
+            Weight::Warned,
+            format!("the service subnet lists {wanted} first: list the {wanted} address of {name} first too"),
+        )
+    })
 }
 
 /// Checks whether the kubelet accepts `address` for `--node-ip`.
@@ -103,19 +113,26 @@ fn of_endpoint(spec: &ClusterSpec) -> Option<String> {
     let endpoint: Endpoint = spec.kubernetes.endpoint.parse().ok()?;
     let host = endpoint.host();
     if is_every_nodes(&host) {
-        return Some("is each machine itself: each needs a load balancer of its own there before it joins".to_owned());
+        return Some(
+            "is a node-local address: each machine needs its own load balancer there before it joins".to_owned(),
+        );
     }
     let (pool, node) = spec.named_nodes().find(|(_, node)| node.name.as_str() == host || node.has_address(&host))?;
     let planes = spec.pools.iter().filter(|pool| pool.role == Role::ControlPlane);
     let planes: u64 = planes.map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64)).sum();
     let (name, port) = (&node.name, api_port(&spec.kubeadm));
     if pool.role == Role::Worker {
-        Some(format!("is the worker {name}: a load balancer must run there before the cluster does"))
+        Some(format!("points to the worker {name}: a load balancer must run there before the cluster starts"))
     } else if endpoint.port() != port {
-        Some(format!("is {name}, whose API server has port {port}: a load balancer must listen at this one"))
+        Some(format!(
+            "points to {name}, whose API server uses port {port}: a load balancer must listen on the endpoint's port"
+        ))
     } else {
         (planes > 1).then(|| {
-            format!("is {name} alone: without it no node reaches the other control planes; a load balancer or a virtual address helps")
+            format!(
+                "points only to {name}: if it fails, nodes can't reach the other control planes; use a load \
+                 balancer or a virtual IP"
+            )
         })
     }
 }

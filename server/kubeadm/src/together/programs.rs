@@ -53,7 +53,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
         of_version(fields, version.minor(), found);
         if version.is_vendors() && fields.cluster["imageRepository"].is_null() {
-            let problem = "has a suffix, which kubeadm puts into the images' tags, and registry.k8s.io has no such images: name the vendor's in kubeadm.cluster.imageRepository";
+            let problem = "has a suffix, which kubeadm adds to image tags, but registry.k8s.io has no such images: set the \
+                 vendor's registry in kubeadm.cluster.imageRepository";
             found.add(Weight::Warned, "kubernetes.version", problem);
         }
     }
@@ -83,12 +84,14 @@ fn of_version(fields: &KubeadmFields, minor: u32, found: &mut Findings) {
     let enabled = "enable-admission-plugins";
     for (plugin, since) in REMOVED_PLUGINS.into_iter().filter(|(_, since)| *since <= minor) {
         if items(&flags, enabled).any(|name| name == plugin) {
-            found.refuse(&flags.path_of(enabled), format!("{plugin} is gone since Kubernetes 1.{since}: leave it out"));
+            found
+                .refuse(&flags.path_of(enabled), format!("{plugin} was removed in Kubernetes 1.{since}: leave it out"));
         }
     }
     for flags in [MANAGER, KUBELETS[0], KUBELETS[1]].map(|program| Flags::of(fields, program)) {
         if minor >= NO_CLOUD_PROVIDERS && flags.get("cloud-provider").is_some_and(|name| name != "external") {
-            let problem = format!("must be external: Kubernetes has none of its own since 1.{NO_CLOUD_PROVIDERS}");
+            let problem =
+                format!("must be external: Kubernetes has no in-tree cloud providers since 1.{NO_CLOUD_PROVIDERS}");
             found.refuse(&flags.path_of("cloud-provider"), problem);
         }
     }
@@ -115,15 +118,19 @@ fn api_server(fields: &KubeadmFields, found: &mut Findings) {
         &format!("kubeadm looks for the API server at port {port}: write the port as init.localAPIEndpoint.bindPort"),
     );
     for name in ["oidc-issuer-url", "oidc-client-id"] {
-        refuse(has_any("oidc-") && !has(name), name, "is needed beside the other oidc flags");
+        refuse(has_any("oidc-") && !has(name), name, "is required when other oidc flags are set");
     }
     let is_plain = flags.get("oidc-issuer-url").is_some_and(|url| url.starts_with("http://"));
     refuse(is_plain, "oidc-issuer-url", "must begin with https://");
-    refuse(has("authentication-config") && has_any("oidc-"), "authentication-config", "excludes the oidc flags");
+    refuse(
+        has("authentication-config") && has_any("oidc-"),
+        "authentication-config",
+        "can't be combined with the oidc flags",
+    );
     refuse(
         has("authorization-config") && (has("authorization-mode") || has_any("authorization-webhook-")),
         "authorization-config",
-        "excludes authorization-mode and the authorization-webhook flags",
+        "can't be combined with authorization-mode or the authorization-webhook flags",
     );
     refuse(
         items(&flags, "authorization-mode").any(|mode| mode == "Webhook") && !has("authorization-webhook-config-file"),
@@ -144,9 +151,13 @@ fn api_server(fields: &KubeadmFields, found: &mut Findings) {
         "must go from a lower port to a higher one, at most 65535",
     );
     let is_off = |name| flags.get(name) == Some("false");
-    refuse(is_off("enable-bootstrap-token-auth"), "enable-bootstrap-token-auth", "machines join by such tokens");
+    refuse(
+        is_off("enable-bootstrap-token-auth"),
+        "enable-bootstrap-token-auth",
+        "must not be false: machines join with bootstrap tokens",
+    );
     if is_off("anonymous-auth") {
-        let problem = "kubeadm's probes of the API server and discovery by token have no credentials, and then fail";
+        let problem = "is false, so kubeadm's API server probes and token discovery fail: they use no credentials";
         found.warn(&flags.path_of("anonymous-auth"), problem);
     }
 }
@@ -162,7 +173,7 @@ fn effects(fields: &KubeadmFields, found: &mut Findings) {
     warn(
         "authorization-mode",
         &|modes| !modes.contains("Node") && !modes.contains("AlwaysAllow"),
-        "so kubelets have no rights: write Node,RBAC",
+        "so kubelets have no permissions: write Node,RBAC",
     );
     warn(
         "bind-address",
@@ -184,7 +195,7 @@ fn effects(fields: &KubeadmFields, found: &mut Findings) {
     warn(
         "service-node-port-range",
         &holds_own_port,
-        "so a Service can take the port of the API server or the kubelet: leave those out",
+        "so a Service can take the port of the API server or the kubelet: exclude those ports",
     );
     let volumes = at(fields, API_SERVER)["extraVolumes"].as_array().into_iter().flatten();
     let is_written = |file: &str| {
@@ -197,7 +208,7 @@ fn effects(fields: &KubeadmFields, found: &mut Findings) {
     warn(
         "audit-log-path",
         &|file| !is_written(file) && fields.init["patches"].is_null(),
-        "which is in no volume that can be written: add its folder to extraVolumes, without readOnly",
+        "which is not in a writable volume: add its directory to extraVolumes, without readOnly",
     );
 }
 
@@ -227,7 +238,7 @@ fn volumes(fields: &KubeadmFields, found: &mut Findings) {
         }
         if !folders.iter().any(|folder| Path::new(&file).starts_with(folder)) {
             let problem =
-                format!("{file} is not mounted into the program's container: add it to {program}.extraVolumes");
+                format!("{file} is not mounted into the component's container: add it to {program}.extraVolumes");
             found.refuse(&flag, problem);
         }
     }
@@ -250,7 +261,7 @@ fn etcd(fields: &KubeadmFields, found: &mut Findings) {
         if !url.contains("://") || url.contains(',') {
             return found.refuse(path, "must be URLs, one in each entry, such as https://192.0.2.31:2379");
         } else if url.trim_end_matches('/').ends_with(":2380") {
-            return found.warn(path, format!("{url} has etcd's port for peers: that for clients is 2379"));
+            return found.warn(path, format!("{url} uses etcd's peer port: the client port is 2379"));
         }
     }
 }

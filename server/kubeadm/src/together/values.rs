@@ -58,13 +58,12 @@ pub(super) fn check(fields: &KubeadmFields, found: &mut Findings) {
             let path = format!("{program}.extraVolumes[{number}]");
             one_of(&format!("{path}.pathType"), volume["pathType"].as_str(), PATH_TYPES, found);
             if let Some(own) = volume["hostPath"].as_str().filter(|own| !own.starts_with('/')) {
-                found.refuse(&format!("{path}.hostPath"), format!("is {own:?}: write the whole path, from / on"));
+                found.refuse(&format!("{path}.hostPath"), format!("is {own:?}: write an absolute path"));
             }
         }
         let mut ignored = at(fields, program)["ignorePreflightErrors"].as_array().into_iter().flatten();
         if ignored.any(|name| name.as_str().is_some_and(|name| name.contains(','))) {
-            found
-                .warn(&format!("{program}.ignorePreflightErrors"), "has a comma in an entry: write one for each check");
+            found.warn(&format!("{program}.ignorePreflightErrors"), "has a comma in an entry: use one entry per check");
         }
     }
     for field in ["evictionHard", "evictionSoft"] {
@@ -90,7 +89,7 @@ fn flags(program: &str, flags: &Flags, found: &mut Findings) {
         let has_durations = [API_SERVER, MANAGER, SCHEDULER].contains(&program);
         let wanted = match name {
             _ if name.contains(['=', ' ']) => {
-                found.refuse(&flags.path_of(name), "has more than a flag's name: write the rest as its value");
+                found.refuse(&flags.path_of(name), "the flag name contains '=' or a space: move the rest to its value");
                 continue;
             }
             "feature-gates" if !value.split(',').all(is_gate) => "it like One=true,Other=false",
@@ -116,7 +115,7 @@ fn placeholders(path: &str, tree: &Value, found: &mut Findings) {
         Value::String(text)
             if text.contains("{{") || text.contains("${") || (text.starts_with('<') && text.contains('>')) =>
         {
-            found.warn(path, "looks like a placeholder, and Muster fills in none: write the value itself");
+            found.warn(path, "looks like a placeholder, which Muster does not expand: write the actual value");
         }
         _ => {}
     }

@@ -48,10 +48,10 @@ fn tampered_or_truncated_export_is_detected() {
         ("line 2 does not follow", |lines| lines.swap(1, 2)),
         ("line 3 does not follow", |lines| lines.insert(2, lines[1].clone())),
         ("line 2 does not follow", |lines| lines[1].push(' ')),
-        ("cut off", |lines| drop(lines.pop())),
+        ("truncated", |lines| drop(lines.pop())),
         ("there are 4", |lines| drop(lines.remove(4))),
         ("comes after", |lines| lines.push(lines[4].clone())),
-        ("line 2 is no record", |lines| lines[1] = "{}".to_owned()),
+        ("line 2 is not an audit record", |lines| lines[1] = "{}".to_owned()),
         ("not signed by a voter", |lines| lines[5] = lines[5].replace("1795305600000", "1795305600001")),
     ];
     for (says, change) in cases {

@@ -322,7 +322,7 @@ impl Contents {
     /// Returns [`BackupError::Contents`] if the plaintext is malformed or inconsistent, or if the
     /// state is from a newer version.
     pub fn parse(head: Head, plain: &[u8]) -> Result<Self, BackupError> {
-        let cut = || BackupError::Contents("its keys are cut off".to_owned());
+        let cut = || BackupError::Contents("the data keys are truncated".to_owned());
         let (count, mut rest) = plain.split_first_chunk::<4>().ok_or_else(cut)?;
         let mut keys = Vec::new();
         for _ in 0..u32::from_be_bytes(*count) {
@@ -331,7 +331,7 @@ impl Contents {
             keys.push(DataKey::from_bytes(u32::from_be_bytes(*epoch), key).ok_or_else(cut)?);
             rest = after;
         }
-        let cut = || BackupError::Contents("its state is cut off".to_owned());
+        let cut = || BackupError::Contents("the state is truncated".to_owned());
         let (length, rest) = rest.split_first_chunk::<8>().ok_or_else(cut)?;
         let length = usize::try_from(u64::from_be_bytes(*length)).map_err(|_| cut())?;
         let (state, audit) = rest.split_at_checked(length).ok_or_else(cut)?;
@@ -354,7 +354,7 @@ impl Contents {
     fn check(&self) -> Result<(), BackupError> {
         let wrong = |what: String| Err(BackupError::Contents(what));
         let Some(fleet) = self.state.fleet.as_ref().filter(|fleet| fleet.id.as_str() == self.head.fleet) else {
-            return wrong("they are not of the fleet that the header names".into());
+            return wrong("the state does not belong to the fleet in the header".into());
         };
         let has = |epoch: u32| self.keys.iter().any(|key| key.epoch() == epoch);
         if !has(fleet.epoch) {

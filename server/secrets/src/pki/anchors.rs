@@ -122,7 +122,7 @@ impl FleetAnchors {
         let serves = usage.as_ref().is_some_and(|usage| usage.value.server_auth);
         let calls = usage.as_ref().is_some_and(|usage| usage.value.client_auth);
         if serves != (role == Role::Server) || !calls {
-            return Err(PkiError::Mismatch { what: "an intermediate is not for its role" });
+            return Err(PkiError::Mismatch { what: "an intermediate has the wrong key usage for its role" });
         }
         Ok(())
     }

@@ -169,7 +169,7 @@ impl ClusterPki {
             return Ok(None);
         }
         let key = PrivateKeyDer::from_pem_slice(key)
-            .map_err(|_| PkiError::Mismatch { what: "the key of a cluster's authority can't be read" })?;
+            .map_err(|_| PkiError::Mismatch { what: "a cluster's CA key can't be parsed" })?;
         let (from_ms, until_ms) = certificate::dates_ms(&certificate::parse(&present)?);
         let lifetime_ms = until_ms.saturating_sub(from_ms).saturating_sub(BACKDATE_MS);
         let certificate = certify(authority, &KeyPair::try_from(&key)?, now_ms, lifetime_ms)?;

@@ -81,15 +81,15 @@ fn sign(
 ) -> Result<CertificateDer<'static>, PkiError> {
     let ca = CertificateDer::from_pem_slice(authority.as_bytes()).map_err(|_| NotACertificate)?;
     let key = PrivateKeyDer::from_pem_slice(key)
-        .map_err(|_| PkiError::Mismatch { what: "the key of a cluster's authority can't be read" })?;
+        .map_err(|_| PkiError::Mismatch { what: "a cluster's CA key can't be parsed" })?;
     let key = KeyPair::try_from(&key)?;
     let parsed = certificate::parse(&ca)?;
     if parsed.public_key().raw != key.subject_public_key_info() {
-        return Err(PkiError::Mismatch { what: "the key of a cluster's authority does not belong to its certificate" });
+        return Err(PkiError::Mismatch { what: "a cluster's CA key does not belong to its certificate" });
     }
     let (from_ms, until_ms) = certificate::dates_ms(&parsed);
     if now_ms < from_ms || now_ms >= until_ms {
-        return Err(PkiError::Mismatch { what: "the authority of a cluster has expired or is not valid yet" });
+        return Err(PkiError::Mismatch { what: "a cluster's CA has expired or is not valid yet" });
     }
     let issuer = Issuer::from_ca_cert_der(&ca, &key)?;
     let until_ms = wanted_until_ms.min(until_ms);

@@ -20,22 +20,22 @@ pub enum PkiError {
         name: String,
     },
     /// DNS names or IP addresses were requested for a role other than server.
-    #[error("a certificate of a {role} carries no DNS name and no IP address")]
+    #[error("{role} certificates can't have DNS names or IP addresses")]
     NamesForRole {
         /// The requested role.
         role: Role,
     },
     /// The lifetime is less than a second.
-    #[error("a certificate must live for at least one second")]
+    #[error("a certificate's lifetime must be at least 1 second")]
     Lifetime,
     /// A time is out of range for a certificate.
-    #[error("the time {ms} ms since 1970 cannot stand in a certificate")]
+    #[error("the time {ms} ms since 1970 is out of range for a certificate")]
     Time {
         /// The time in milliseconds since the Unix epoch.
         ms: u64,
     },
     /// The issuing CA has expired or is not valid yet.
-    #[error("the {role} authority of the fleet has expired or is not valid yet; check this server's clock")]
+    #[error("the fleet's {role} CA has expired or is not valid yet; check this server's clock")]
     AuthorityDates {
         /// The role of the intermediate CA.
         role: Role,
@@ -44,7 +44,7 @@ pub enum PkiError {
     #[error(transparent)]
     Unreadable(#[from] NotACertificate),
     /// CA certificates or keys are invalid or do not match each other.
-    #[error("the fleet's authorities do not fit together: {what}")]
+    #[error("invalid CA: {what}")]
     Mismatch {
         /// A description of the mismatch.
         what: &'static str,
@@ -53,6 +53,6 @@ pub enum PkiError {
     #[error("cryptography failed: {0}")]
     Crypto(#[from] rcgen::Error),
     /// The system's random number generator failed.
-    #[error("the system has no randomness")]
+    #[error("the system's random number generator failed")]
     Randomness,
 }

@@ -34,7 +34,7 @@ impl Authority {
             return Err(PkiError::Mismatch { what: "a key does not belong to its certificate" });
         }
         if !parsed.is_ca() {
-            return Err(PkiError::Mismatch { what: "a certificate is not an authority's" });
+            return Err(PkiError::Mismatch { what: "a certificate is not a CA certificate" });
         }
         let issuer = Issuer::from_ca_cert_der(&certificate, key)?;
         Ok(Self { certificate, issuer })

@@ -27,9 +27,9 @@ const HTTPS: u16 = 443;
 /// The start of `apiVersion` in base64, used to detect a base64-encoded kubeconfig.
 const IN_BASE64: &str = "YXBpVmVyc2lv";
 /// Advice for a kubeconfig that refers to files.
-const FLATTEN: &str = "give what `kubectl config view --raw --minify --flatten` prints, which has it inline";
+const FLATTEN: &str = "use the output of `kubectl config view --raw --minify --flatten`, which inlines the data";
 /// Advice for credentials that work only on the user's machine.
-const OWN: &str = "give Muster a client certificate or a token of its own, inline: /etc/kubernetes/admin.conf of a control plane has one";
+const OWN: &str = "use an inline client certificate or token, as in /etc/kubernetes/admin.conf on a control plane";
 /// The placeholders that `kubectl config view` prints instead of keys, certificates and tokens.
 const LEFT_OUT: [&str; 2] = ["DATA+OMITTED", "REDACTED"];
 
@@ -71,7 +71,7 @@ impl fmt::Debug for Login {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KubeconfigError {
     /// The input cannot be parsed as a kubeconfig.
-    #[error("it is no kubeconfig: {0}")]
+    #[error("the kubeconfig is invalid: {0}")]
     Unreadable(String),
     /// The kubeconfig uses a field that a fleet server must not honour, such as `exec`.
     #[error("{field} is refused: {fix}")]
@@ -110,7 +110,7 @@ impl Kubeconfig {
         }
         if text.trim_start().starts_with(IN_BASE64) {
             return Err(KubeconfigError::Unreadable(
-                "it is in base64, as a Secret has it: `base64 -d` decodes it".into(),
+                "it is base64-encoded, as in a Secret: decode it with `base64 -d`".into(),
             ));
         }
         let document = Document::read(text)?;
@@ -118,24 +118,25 @@ impl Kubeconfig {
         let data = [&user.client_certificate_data, &user.client_key_data, &user.token];
         let data = data.map(|field| field.as_ref().map(|text| text.as_str())).into_iter();
         if data.chain([cluster.certificate_authority_data.as_deref()]).flatten().any(|text| LEFT_OUT.contains(&text)) {
-            return Err(KubeconfigError::Missing(format!("kubectl has left its credentials out: {FLATTEN}")));
+            return Err(KubeconfigError::Missing(format!("kubectl omitted the credentials: {FLATTEN}")));
         }
         refuse(&[
             ("certificate-authority", cluster.certificate_authority.is_some(), FLATTEN),
             (
                 "insecure-skip-tls-verify",
                 cluster.insecure_skip_tls_verify == Some(true),
-                "give the cluster's authority as certificate-authority-data instead",
+                "give the cluster's CA as certificate-authority-data instead",
             ),
             (
                 "proxy-url",
                 cluster.proxy_url.is_some(),
-                "Muster's servers speak to the API server itself: take it out, and let them reach `server`",
+                "Muster's servers connect to the API server directly: remove it, and make `server` reachable from \
+                 them",
             ),
             (
                 "tls-server-name",
                 cluster.tls_server_name.is_some(),
-                "write a server that the API server's certificate names",
+                "set `server` to a name in the API server's certificate",
             ),
         ])?;
         refuse_of_user(user)?;
@@ -169,7 +170,8 @@ impl Kubeconfig {
                 Err(unusable(
                     "client-certificate-data",
                     format!(
-                        "has expired {days} days ago; have it renewed first (`kubeadm certs renew admin.conf` on a control plane)"
+                        "expired {days} days ago; renew it first (`kubeadm certs renew admin.conf` on a control \
+                         plane)"
                     ),
                 ))
             }
@@ -237,11 +239,11 @@ fn refuse(fields: &[(&'static str, bool, &str)]) -> Result<(), KubeconfigError> 
 }
 
 fn refuse_of_user(user: &User) -> Result<(), KubeconfigError> {
-    let as_is = "Muster calls as who it is: take it out, and give that user's own credentials";
+    let as_is = "Muster does not support impersonation: remove it, and give that user's own credentials";
     refuse(&[
         ("exec", user.exec.is_some(), OWN),
         ("auth-provider", user.auth_provider.is_some(), OWN),
-        ("tokenFile", user.token_file.is_some(), "write the token itself, as token"),
+        ("tokenFile", user.token_file.is_some(), "put the token inline, in the token field"),
         ("client-certificate", user.client_certificate.is_some(), FLATTEN),
         ("client-key", user.client_key.is_some(), FLATTEN),
         ("username", user.username.is_some(), OWN),
@@ -258,19 +260,20 @@ fn refuse_of_user(user: &User) -> Result<(), KubeconfigError> {
 fn server(cluster: &Cluster) -> Result<String, KubeconfigError> {
     let wrong = |problem: &str| unusable("server", problem);
     let text = cluster.server.as_deref().unwrap_or_default();
-    let uri: http::Uri = text.parse().map_err(|_| wrong("is no address like https://k8s.example.org:6443"))?;
+    let uri: http::Uri = text.parse().map_err(|_| wrong("is not a URL like https://k8s.example.org:6443"))?;
     if uri.scheme_str() != Some("https") {
         return Err(wrong("must begin with https://"));
     }
     let authority = uri.authority().ok_or_else(|| wrong("names no host"))?;
     if !matches!(uri.path(), "" | "/") || uri.query().is_some() || authority.as_str().contains('@') {
         return Err(wrong(
-            "must be https://HOST:PORT and nothing more: what stands between cannot be spoken to. For a cluster behind Rancher or another proxy, take admin.conf of a control plane",
+            "must be exactly https://HOST:PORT: proxies are not supported. For a cluster behind Rancher or another \
+             proxy, use admin.conf from a control plane",
         ));
     }
     let port = authority.port_u16();
     if port.is_none() && authority.as_str() != authority.host() {
-        return Err(wrong("has a port that is none"));
+        return Err(wrong("has an invalid port"));
     }
     Ok(format!("{}:{}", authority.host(), port.unwrap_or(HTTPS)))
 }
@@ -279,14 +282,14 @@ fn authority(cluster: &Cluster) -> Result<String, KubeconfigError> {
     const FIELD: &str = "certificate-authority-data";
     let Some(data) = cluster.certificate_authority_data.as_deref().filter(|data| !data.is_empty()) else {
         return Err(KubeconfigError::Missing(format!(
-            "{FIELD} is needed: nothing else says who the API server is. admin.conf of a control plane has it"
+            "{FIELD} is needed to verify the API server; admin.conf on a control plane has it"
         )));
     };
     let bytes = decoded(FIELD, data)?;
     let mut text = String::new();
     for item in CertificateDer::pem_slice_iter(&bytes) {
-        let der = item.map_err(|_| unusable(FIELD, "is no certificate in PEM"))?;
-        certificate::parse(&der).map_err(|_| unusable(FIELD, "is no certificate"))?;
+        let der = item.map_err(|_| unusable(FIELD, "is not valid PEM"))?;
+        certificate::parse(&der).map_err(|_| unusable(FIELD, "is not a valid certificate"))?;
         text.push_str(&pem::encode("CERTIFICATE", &der));
     }
     if text.is_empty() { Err(unusable(FIELD, "holds no certificate")) } else { Ok(text) }
@@ -297,19 +300,16 @@ fn login(user: &User) -> Result<Login, KubeconfigError> {
     let (chain, key) = (given(&user.client_certificate_data), given(&user.client_key_data));
     match (chain, key, given(&user.token)) {
         (Some(_), _, Some(_)) | (_, Some(_), Some(_)) => {
-            let text = "it has a client certificate and a token: give one of them, so that it is clear who calls";
+            let text = "the kubeconfig has both a client certificate and a token: keep only one of them";
             Err(KubeconfigError::Missing(text.into()))
         }
         (None, None, Some(token)) => bearer(token),
         (Some(chain), Some(key), None) => pair(&chain, &key),
-        (Some(_), None, None) => {
-            Err(KubeconfigError::Missing("client-key-data is needed beside the certificate".into()))
-        }
-        (None, Some(_), None) => {
-            Err(KubeconfigError::Missing("client-certificate-data is needed beside the key".into()))
-        }
+        (Some(_), None, None) => Err(KubeconfigError::Missing("client-key-data is needed with the certificate".into())),
+        (None, Some(_), None) => Err(KubeconfigError::Missing("client-certificate-data is needed with the key".into())),
         (None, None, None) => {
-            let text = "its user has no credentials: client-certificate-data with client-key-data, or token";
+            let text =
+                "the kubeconfig's user has no credentials: set client-certificate-data with client-key-data, or token";
             Err(KubeconfigError::Missing(text.into()))
         }
     }
@@ -320,7 +320,7 @@ fn bearer(token: Zeroizing<String>) -> Result<Login, KubeconfigError> {
     if token.bytes().all(|byte| byte.is_ascii_graphic()) {
         Ok(Login::Token(SecretText::from(token)))
     } else {
-        Err(unusable("token", "has characters that no token has"))
+        Err(unusable("token", "has invalid characters"))
     }
 }
 
@@ -331,8 +331,8 @@ fn pair(chain: &str, key: &str) -> Result<Login, KubeconfigError> {
     let mut text = String::new();
     let mut signed = Vec::new();
     for item in CertificateDer::pem_slice_iter(&bytes) {
-        let der = item.map_err(|_| unusable(CERTIFICATE, "is no certificate in PEM"))?;
-        let parsed = certificate::parse(&der).map_err(|_| unusable(CERTIFICATE, "is no certificate"))?;
+        let der = item.map_err(|_| unusable(CERTIFICATE, "is not valid PEM"))?;
+        let parsed = certificate::parse(&der).map_err(|_| unusable(CERTIFICATE, "is not a valid certificate"))?;
         if text.is_empty() {
             signed = parsed.public_key().subject_public_key.data.to_vec();
         }

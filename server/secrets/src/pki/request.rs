@@ -137,7 +137,7 @@ pub enum RequestError {
     #[error("the certificate request is longer than 4096 bytes")]
     TooLong,
     /// The input is not exactly one PKCS#10 request.
-    #[error("not one certificate request in DER")]
+    #[error("expected exactly one certificate request in DER")]
     Unreadable,
     /// The key is not an uncompressed P-256 key.
     #[error("the key in the certificate request must be a P-256 key with an uncompressed point")]
@@ -155,25 +155,25 @@ pub enum RequestError {
         id: String,
     },
     /// The request names an identity, but the machine has none yet.
-    #[error("a machine that enrols has no id yet; the certificate request must name nobody")]
+    #[error("an enrolling machine has no id yet, so its certificate request must not contain a name")]
     EarlyName,
     /// The request has an attribute other than a single extension request.
-    #[error("the certificate request carries an attribute that is not granted; leave all attributes out")]
+    #[error("the certificate request has an attribute that is not allowed; leave all attributes out")]
     Attribute,
     /// The request is for a CA certificate.
     #[error("the certificate request asks for a certificate authority")]
     Authority,
     /// The request contains a forbidden extension.
-    #[error("the certificate request asks for the extension {oid}, which is not granted; leave all extensions out")]
+    #[error("the certificate request asks for the extension {oid}, which is not allowed; leave all extensions out")]
     Extension {
         /// The extension's OID in dotted notation.
         oid: String,
     },
     /// The request has SANs other than a single URI.
-    #[error("the certificate request may name nothing but its own identity, as one URI")]
+    #[error("the certificate request may name only its own identity, as one URI")]
     Names,
     /// The URI SAN is not the requester's identity.
-    #[error("the certificate request may name no identity but {identity}")]
+    #[error("the certificate request may name only the identity {identity}")]
     OtherIdentity {
         /// The expected SPIFFE ID.
         identity: String,

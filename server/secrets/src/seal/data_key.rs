@@ -117,19 +117,21 @@ fn associated_data(context: &WrapContext<'_>, epoch: u32, header: &[u8]) -> Vec<
 pub enum UnwrapError {
     /// The seal key is not the one that wrapped the data key.
     #[error(
-        "this is not the seal key that this server's data keys are wrapped with; bring the right one, nothing was changed"
+        "this is not the seal key that this server's data keys are wrapped with; provide the correct key (nothing \
+         was changed)"
     )]
     WrongKey,
     /// A passphrase was given for data wrapped with a key file, or vice versa.
     #[error(
-        "this server's data keys are wrapped with the other kind of seal key (passphrase or key file); bring the right one, nothing was changed"
+        "this server's data keys are wrapped with the other kind of seal key (passphrase or key file); provide the \
+         correct key (nothing was changed)"
     )]
     OtherKind,
     /// The wrapped key is corrupt, or belongs to another fleet, server or epoch.
     #[error("the wrapped data key is damaged, or belongs to another fleet, server or epoch")]
     Altered,
     /// The wrapped key has an unknown format.
-    #[error("the wrapped data key has a form that this version does not know")]
+    #[error("the wrapped data key has a format that this version does not support")]
     Format,
 }
 

@@ -202,7 +202,7 @@ pub enum KeySourceError {
         path: PathBuf,
     },
     /// The file is accessible to its group or to others.
-    #[error("{}: mode {mode:04o} lets others at the key; run `chmod 0600` on it", path.display())]
+    #[error("{}: mode {mode:04o} gives other users access to the key; run `chmod 0600` on it", path.display())]
     ReadableByOthers {
         /// The path of the key or passphrase file.
         path: PathBuf,
@@ -210,7 +210,7 @@ pub enum KeySourceError {
         mode: u32,
     },
     /// The file is owned by neither the current user nor root.
-    #[error("{}: belongs to user {uid}, neither to this user nor to root", path.display())]
+    #[error("{}: belongs to user {uid}, but must belong to the current user or root", path.display())]
     OwnedByAnother {
         /// The path of the key or passphrase file.
         path: PathBuf,
@@ -218,7 +218,7 @@ pub enum KeySourceError {
         uid: u32,
     },
     /// The systemd credential name is not a plain file name.
-    #[error("the name of a systemd credential is a plain file name")]
+    #[error("the name of a systemd credential must be a plain file name")]
     CredentialName,
     /// The environment variable is not set.
     #[error("the environment variable {variable} is not set")]
@@ -241,7 +241,7 @@ pub enum KeySourceError {
         cause: SealKeyError,
     },
     /// The key file already exists.
-    #[error("{}: exists already and was not touched", path.display())]
+    #[error("{}: already exists and was not modified", path.display())]
     Exists {
         /// The path of the existing file.
         path: PathBuf,
@@ -255,7 +255,7 @@ pub enum KeySourceError {
         cause: String,
     },
     /// The system's random number generator failed.
-    #[error("the system has no randomness")]
+    #[error("the system's random number generator failed")]
     Randomness,
 }
 

@@ -155,13 +155,13 @@ impl Derivation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealKeyError {
     /// The key is not 32 bytes long.
-    #[error("a seal key has 32 bytes, or 64 hexadecimal digits, here are {bytes} bytes")]
+    #[error("a seal key must be 32 bytes or 64 hexadecimal digits, but this one has {bytes} bytes")]
     Length {
         /// The actual length in bytes.
         bytes: usize,
     },
     /// The passphrase is too short to withstand guessing.
-    #[error("a passphrase has at least {PASSPHRASE_CHARACTERS_MIN} characters, this one has {characters}")]
+    #[error("a passphrase must have at least {PASSPHRASE_CHARACTERS_MIN} characters, but this one has {characters}")]
     ShortPassphrase {
         /// The actual length in characters.
         characters: usize,

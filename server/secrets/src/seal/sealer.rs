@@ -162,19 +162,19 @@ pub enum SealError {
     #[error("there is no data key to seal with")]
     NoDataKey,
     /// The epoch already has a data key.
-    #[error("there is a data key of epoch {epoch} already")]
+    #[error("a data key for epoch {epoch} already exists")]
     EpochTaken {
         /// The duplicate epoch.
         epoch: u32,
     },
     /// The key of the current epoch cannot be removed.
-    #[error("epoch {epoch} is the one that seals now")]
+    #[error("cannot remove the data key of the current epoch {epoch}")]
     CurrentEpoch {
         /// The current epoch.
         epoch: u32,
     },
     /// The secret exceeds [`SECRET_BYTES_MAX`].
-    #[error("a secret has at most {SECRET_BYTES_MAX} bytes, this one has {bytes}")]
+    #[error("a secret may have at most {SECRET_BYTES_MAX} bytes, but this one has {bytes}")]
     TooLong {
         /// The secret's size in bytes.
         bytes: usize,
@@ -183,7 +183,7 @@ pub enum SealError {
     #[error("the other server's public key is not usable")]
     PublicKey,
     /// The system's random number generator failed.
-    #[error("the system has no randomness")]
+    #[error("the system's random number generator failed")]
     Randomness,
 }
 
@@ -197,13 +197,13 @@ pub enum OpenError {
         epoch: u32,
     },
     /// The secret's format is unknown, probably from a later version.
-    #[error("the secret is sealed in format {format}, which this version does not know")]
+    #[error("the secret is sealed in format {format}, which this version does not support")]
     Format {
         /// The secret's format number.
         format: u8,
     },
     /// The secret was altered, or was sealed with another context.
-    #[error("the sealed secret is damaged, or was sealed for another place")]
+    #[error("the sealed secret is damaged, or was sealed for a different object or revision")]
     Altered,
 }
 

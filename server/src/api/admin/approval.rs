@@ -46,12 +46,12 @@ fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, Operati
     } = body;
     if key_fingerprint.is_empty() {
         let problem =
-            "is needed: compare what `muster describe node` shows with the machine's own console, and send that";
+            "is required: check the fingerprint in `muster describe node` against the machine's console, then send it";
         return Err(OperationError::invalid("key_fingerprint", problem));
     }
     if facts_revision == 0 {
-        let problem = "is needed: the revision of the claims you read in `muster describe node`, so that an approval \
-                       of a machine that changed them since is refused";
+        let problem = "is required: send the facts revision from `muster describe node`, so that the approval is rejected if \
+             the facts have changed since";
         return Err(OperationError::invalid("facts_revision", problem));
     }
     let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
@@ -100,7 +100,7 @@ mod tests {
     fn truncated_or_malformed_fingerprint_is_rejected() {
         for bad in ["sha256:abab", &"ab".repeat(32), &format!("sha256:{}", "zz".repeat(32)), "sha1:abab"] {
             let said = refusal(ApproveNodeRequest { key_fingerprint: bad.into(), ..mk_body() });
-            assert!(said.starts_with("key_fingerprint: is no fingerprint"), "{bad}: {said}");
+            assert!(said.starts_with("key_fingerprint: is not a fingerprint"), "{bad}: {said}");
         }
         let upper = ApproveNodeRequest { key_fingerprint: format!("sha256:{}", "AB".repeat(32)), ..mk_body() };
         assert_eq!(parse(&State::default(), upper).unwrap().key, muster_state::Digest([0xab; 32]));
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!((command.cluster, command.pool, command.name, command.replace), (None, None, None, false));
         assert!(refusal(ApproveNodeRequest { name: "N1".into(), ..mk_body() }).starts_with("name: "));
         let long = format!("{}.example", "n".repeat(60));
-        assert!(refusal(ApproveNodeRequest { name: long, ..mk_body() }).contains("takes 63"));
+        assert!(refusal(ApproveNodeRequest { name: long, ..mk_body() }).contains("allows 63"));
         assert!(refusal(ApproveNodeRequest { cluster: "prod".into(), ..mk_body() }).contains("no cluster \"prod\""));
     }
 }

@@ -34,7 +34,7 @@ async fn feed(server: Server, since_ms: u64, reader: Reader<AuditLine>) -> Resul
         let page = match audit_log::after(&server, last.as_ref().map_or(0, |last| last.sequence)).await {
             Ok(page) => page,
             Err(error) => {
-                let why = format!("the audit log on this server's disk can't be read: {error}");
+                let why = format!("cannot read this server's audit log: {error}");
                 return Err(reader.fail(of_operation(OperationError::NotNow(why))).await);
             }
         };

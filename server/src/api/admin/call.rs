@@ -109,16 +109,15 @@ fn identified<T: Changing>(request: Request<T>) -> Result<(StateRequest, T), Sta
     let body = request.into_inner();
     let request = identify(caller, &body).map_err(status::of_operation)?;
     // Debug level is enough: the result is recorded as an event that names the user.
-    tracing::debug!(operator = request.caller, request = request.id, call = T::CALL, "an operator asks for a change");
+    tracing::debug!(operator = request.caller, request = request.id, call = T::CALL, "received mutating request");
     Ok((request, body))
 }
 
 fn identify<T: Changing>(caller: String, body: &T) -> Result<StateRequest, OperationError> {
     let id = body.request_id();
     if id.is_empty() || id.len() > REQUEST_ID_MAX || id.contains(char::is_control) {
-        let problem = format!(
-            "is needed: 1 to {REQUEST_ID_MAX} characters of your choice, new for each change and the same for its retries"
-        );
+        let problem =
+            format!("is required: any 1 to {REQUEST_ID_MAX} characters, unique per change and reused for its retries");
         return Err(OperationError::invalid("request_id", problem));
     }
     // Zeroized because the body may contain imported keys.
@@ -134,7 +133,7 @@ pub(super) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Res
     }
     let name = caller::operator(request)?.name;
     server.audit_rate.take(&name, std::time::Instant::now()).map_err(|wait| {
-        let message = format!("operator {name} has requested too many certificates: retry in {} s", wait.as_secs() + 1);
+        let message = format!("user {name} has requested too many certificates: retry in {} s", wait.as_secs() + 1);
         crate::api::status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")
     })
 }
@@ -151,7 +150,7 @@ mod tests {
     fn invalid_request_id_is_rejected() {
         for bad in ["", "a\nb", &"x".repeat(REQUEST_ID_MAX + 1)] {
             let error = identify("o".into(), &mk_body(bad, "")).unwrap_err();
-            assert!(error.to_string().starts_with("request_id: is needed"), "{error}");
+            assert!(error.to_string().starts_with("request_id: is required"), "{error}");
         }
     }
 

@@ -111,8 +111,10 @@ async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, Operatio
     let confirmed = Box::pin(kubernetes::confirm_endpoint(server, &cluster, &endpoint)).await;
     let was = &cluster.spec.kubernetes.endpoint;
     confirmed.map(|()| true).map_err(|why| {
-        let problem =
-            format!("is {was}; it can become {endpoint} once the cluster itself says so (docs/clusters.md): {why}");
+        let problem = format!(
+            "is {was}; it can become {endpoint} once the cluster itself uses that endpoint (docs/clusters.md): \
+                 {why}"
+        );
         OperationError::invalid("spec.kubernetes.endpoint", problem)
     })
 }
@@ -195,7 +197,7 @@ async fn delete_record(
         match Box::pin(kubernetes::restore_renewals(server, &cluster)).await {
             Ok(()) => is_restored = true,
             Err(why) => {
-                tracing::warn!(cluster = %command.id, why, "a cluster is left that approves no renewals of kubelets")
+                tracing::warn!(cluster = %command.id, why, "failed to restore automatic approval of kubelet certificate renewals before deleting the cluster")
             }
         }
     }

@@ -53,7 +53,7 @@ pub(super) async fn credentials(server: &Server, request: Request<SetClusterCred
         server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
     let id = id.map_err(of_operation)?;
     let kubeconfig = kubeconfig(&text).map_err(of_operation)?;
-    let kubeconfig = kubeconfig.ok_or_else(|| of_operation(OperationError::invalid("kubeconfig", "is needed")))?;
+    let kubeconfig = kubeconfig.ok_or_else(|| of_operation(OperationError::invalid("kubeconfig", "is required")))?;
     asked(&kubeconfig).await.map_err(of_operation)?;
     set_credentials::run(server, request, &id, &kubeconfig).await.map_err(of_operation)?;
     Ok(Response::new(view(server, &id)))
@@ -69,7 +69,7 @@ fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
 /// Queries the cluster for its configuration. Fails if the credentials do not work.
 async fn asked(kubeconfig: &Kubeconfig) -> Result<Survey, OperationError> {
     kubernetes::survey(kubeconfig).await.map_err(|why| {
-        OperationError::NotNow(format!("this server could not speak to the cluster's API by the kubeconfig: {why}"))
+        OperationError::NotNow(format!("this server could not query the cluster's API with the kubeconfig: {why}"))
     })
 }
 
@@ -90,7 +90,7 @@ fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
         }
     }
     if given > PKI_FILES_MAX {
-        problem = Some(format!("has {given} files; at most {PKI_FILES_MAX} are taken"));
+        problem = Some(format!("has {given} files; at most {PKI_FILES_MAX} are allowed"));
     }
     match problem {
         Some(problem) => Err(OperationError::invalid("pki", problem)),

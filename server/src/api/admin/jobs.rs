@@ -86,11 +86,11 @@ fn listed(state: &State, asked: &ListJobsRequest) -> Result<Vec<Job>, OperationE
 
 pub(super) async fn free_permit(server: &Server, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
     let (request, FreePermitRequest { cluster, kind, holder, reason, dry_run, .. }) = changing(server, request)?;
-    let kind = kind.parse().map_err(|_| invalid("kind", "is init, etcd-join or control-plane"))?;
+    let kind = kind.parse().map_err(|_| invalid("kind", "must be init, etcd-join or control-plane"))?;
     let (command, before) = server.ledger.read(|state| {
         let cluster = resolve::cluster(state, "cluster", &cluster).map_err(of_operation)?;
         let holder = if dry_run { state.permit(cluster, kind).holder } else { Some(NodeId::from(holder)) };
-        let holder = holder.ok_or_else(|| invalid("kind", "nobody holds that permit"))?;
+        let holder = holder.ok_or_else(|| invalid("kind", "that permit is not held"))?;
         let command = FreePermit { cluster: cluster.id.clone(), kind, holder, reason };
         if dry_run {
             command.check(state).map_err(|refusal| of_propose(refusal.into()))?;

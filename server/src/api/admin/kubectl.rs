@@ -45,7 +45,9 @@ pub(super) async fn issue(
         Bindings::Unspecified => false,
         Bindings::Once => !cluster.operators_bound,
         Bindings::Restore if is_administrator => true,
-        Bindings::Restore => return Err(Status::permission_denied("restoring the bindings takes the role administer")),
+        Bindings::Restore => {
+            return Err(Status::permission_denied("restoring the RBAC bindings requires the role administer"));
+        }
     };
     // Only an administrator may grant Muster's users access to an imported cluster.
     let binds = is_wanted && (is_administrator || cluster.origin == Origin::Created);
@@ -54,7 +56,7 @@ pub(super) async fn issue(
     let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, order).await.map_err(of_operation)?;
     let bindings_problem = match (is_wanted, binds) {
         (_, true) => Box::pin(kubernetes::bind_operators(server, &cluster)).await.err().unwrap_or_default(),
-        (true, false) => "in an imported cluster an administrator runs `muster kubeconfig` first".to_owned(),
+        (true, false) => "in an imported cluster an administrator must run `muster kubeconfig` first".to_owned(),
         (false, false) => String::new(),
     };
     Ok(Response::new(ClusterCertificate {

@@ -82,7 +82,7 @@ impl Shelf {
                     all.extend(lines);
                 }
                 Err(error) => {
-                    tracing::debug!(%error, "a server did not tell what an agent printed");
+                    tracing::debug!(%error, "failed to read agent logs from a peer");
                     return (ask.after, all);
                 }
             }

@@ -36,7 +36,7 @@ pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
         let looked = Box::pin(kubernetes::check_upgrade(&own, &asked.cluster)).await;
         match planned(&own, &asked) {
             Ok(mut plan) => {
-                plan.against.extend(looked.err().map(|why| format!("the cluster could not be looked at: {why}")));
+                plan.against.extend(looked.err().map(|why| format!("the cluster could not be inspected: {why}")));
                 reader.send(render(plan, &asked)).await
             }
             Err(status) => Err(reader.fail(status).await),

@@ -51,14 +51,13 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
         Decision::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
         Decision::Adopt => ledger.propose_for(request, muster_state::command::AdoptNode { node }).await,
         Decision::Lock if workers_only && !is_sure_to_be_worker(server, &id).await => {
-            Err(Refusal::NeedsAdministrator("a locked control plane takes no snapshots and serves no joins".into())
+            Err(Refusal::NeedsAdministrator("a locked control plane cannot take etcd snapshots or serve joins".into())
                 .into())
         }
         Decision::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
         // The node may be locked because its key was copied.
         Decision::Unlock if workers_only && !is_sure_to_be_worker(server, &id).await => {
-            Err(Refusal::NeedsAdministrator("a control plane that is unlocked gets secrets of its cluster".into())
-                .into())
+            Err(Refusal::NeedsAdministrator("an unlocked control plane receives its cluster's secrets".into()).into())
         }
         Decision::Unlock => ledger.propose_for(request, UnlockNode { node }).await,
     };

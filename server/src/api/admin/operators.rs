@@ -47,7 +47,7 @@ pub(super) async fn add(server: &Server, request: Request<AddOperatorRequest>) -
         Ok(WireRole::Approve) => OperatorRole::Approve,
         Ok(WireRole::Administer) => OperatorRole::Administer,
         Ok(WireRole::Unspecified) | Err(_) => {
-            return Err(of_operation(OperationError::invalid("role", "is needed: look, approve or administer")));
+            return Err(of_operation(OperationError::invalid("role", "is required: look, approve or administer")));
         }
     };
     certify_operator::add(server, request, (name, role), &csr_der).await.map(certificate).map_err(of_operation)
@@ -81,7 +81,8 @@ pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>
     // change anything.
     server.keys().map_err(|not| of_operation(not.into()))?;
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
-        let why = "serves no pages: [dashboard] in its settings has it do so, docs/dashboard.md says how";
+        let why =
+            "does not serve the web dashboard: enable it with [dashboard] in its settings (see docs/dashboard.md)";
         of_operation(OperationError::NotNow(format!("server {} {why}", server.id)))
     })?;
     let url = sign_in.link(&caller).map_err(|error| match error {
@@ -134,11 +135,13 @@ fn shown_grant((grant, made_by): (Grant, String)) -> WireGrant {
         Grant::Token(id) => ("token", id.to_string(), format!("muster token revoke {id}")),
         Grant::ServerToken(id) => ("server-token", id.to_string(), format!("muster token revoke {id}")),
         Grant::JoinLine(id) => ("join-line", id.to_string(), format!("muster token revoke {id}")),
-        Grant::Server(id) => ("server", id.to_string(), format!("see whose host it is: muster describe server {id}")),
+        Grant::Server(id) => {
+            ("server", id.to_string(), format!("check who owns the host: muster describe server {id}"))
+        }
         Grant::Backups(count) => (
             "backups",
             count.to_string(),
-            "they hold all keys: muster authority rotate, and new CAs in clusters".into(),
+            "backups contain all keys: run muster authority rotate and replace the clusters' CAs".into(),
         ),
     };
     WireGrant { kind: kind.into(), id, made_by, next, revocable }

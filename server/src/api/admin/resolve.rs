@@ -35,9 +35,9 @@ pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
         let mut clusters = state.clusters.values();
         return match (clusters.next(), clusters.next()) {
             (Some(only), None) => Ok(only),
-            (Some(_), Some(_)) => Err(OperationError::invalid(field, "is needed: there are several clusters")),
+            (Some(_), Some(_)) => Err(OperationError::invalid(field, "is required: there are several clusters")),
             (None, _) => {
-                Err(OperationError::NotFound("there is no cluster yet; make one with `muster cluster create`".into()))
+                Err(OperationError::NotFound("there is no cluster yet; create one with `muster cluster create`".into()))
             }
         };
     }
@@ -51,7 +51,7 @@ pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
 /// whose reply is still in the state store.
 pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
-        return Err(OperationError::invalid(field, "is needed: a cluster's name or id"));
+        return Err(OperationError::invalid(field, "is required: a cluster's name or id"));
     }
     match cluster(state, field, text) {
         Ok(cluster) => Ok(cluster.id.clone()),
@@ -83,10 +83,7 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
 /// Resolves `text` to exactly one node.
 pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a Node, OperationError> {
     if text.is_empty() {
-        return Err(OperationError::invalid(
-            field,
-            "is needed: a node's id, a prefix of it that is unique, or its name",
-        ));
+        return Err(OperationError::invalid(field, "is required: a node's name, id or unique id prefix"));
     }
     at_most_one(field, text, find_nodes(state, field, text)?, describe)?
         .ok_or_else(|| OperationError::NotFound(format!("there is no node {text:?}; see `muster get nodes`")))
@@ -172,7 +169,7 @@ fn at_most_one<T>(
             candidates.push("…".into());
         }
         let problem =
-            format!("{text:?} means {} of them: {}; write more of the id", found.len(), candidates.join(", "));
+            format!("{text:?} has {} matches: {}; use a longer id prefix", found.len(), candidates.join(", "));
         return Err(OperationError::invalid(field, problem));
     }
     Ok(found.into_iter().next())

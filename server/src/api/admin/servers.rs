@@ -66,8 +66,8 @@ pub(super) async fn create_token(server: &Server, request: Request<CreateServerT
 pub(super) async fn approve(server: &Server, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
     let (request, ApproveServerRequest { request_id: _, server: id, key_fingerprint }) = changing(server, request)?;
     if key_fingerprint.is_empty() {
-        let problem = "is needed: compare what `muster server list -o wide` shows with the server's own console, and \
-                       send that";
+        let problem = "is required: check the fingerprint in `muster server list -o wide` against the server's console, then \
+             send it";
         return Err(of_operation(OperationError::invalid("key_fingerprint", problem)));
     }
     let fingerprint = parse_fingerprint("key_fingerprint", &key_fingerprint).map_err(of_operation)?;

@@ -39,7 +39,7 @@ impl<T: Send + 'static> Reader<T> {
     /// `READER_WITHIN`.
     pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), Gone> {
         timeout(READER_WITHIN, self.send(item)).await.unwrap_or_else(|_| {
-            let why = format!("this reader took nothing for {READER_WITHIN:?}; watch again from your last revision");
+            let why = format!("the client read nothing for {READER_WITHIN:?}; watch again from your last revision");
             // Spawned instead of awaited, so that the producer's memory is freed now and not when
             // the client resumes reading.
             let reader = Self { out: self.out.clone() };
@@ -68,7 +68,7 @@ where
     tokio::spawn(async move {
         tokio::select! {
             () = stopping.cancelled() => {
-                let _ = reader.try_send(Err(Status::unavailable("the server is stopping; watch again elsewhere")));
+                let _ = reader.try_send(Err(Status::unavailable("the server is stopping; watch again on another server")));
             }
             () = reader.closed() => {}
             _ = feed => {}
@@ -102,7 +102,7 @@ mod tests {
         })
         .into_inner();
         stopping.cancel();
-        let Some(Err(status)) = stream.next().await else { panic!("it went on") };
+        let Some(Err(status)) = stream.next().await else { panic!("expected an error status") };
         assert_eq!(status.code(), tonic::Code::Unavailable);
         assert!(stream.next().await.is_none());
     }

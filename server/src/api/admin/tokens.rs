@@ -71,7 +71,8 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     let bootstrap = server.ledger.read(|state| state.bootstrap_tokens.contains_key(&id));
     if bootstrap {
         let why = format!(
-            "{id} is a bootstrap token: Muster makes a new one when a node needs it; for a machine without an agent, `muster join-command`"
+            "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
+             machine without an agent, run `muster join-command`"
         );
         return Err(of_operation(OperationError::NotNow(why)));
     }
@@ -121,7 +122,7 @@ fn join_discovery(word: &str) -> Result<join::Discovery, OperationError> {
         "" | "token" => Ok(join::Discovery::Token),
         "https" => Ok(join::Discovery::Https),
         "https-embedded" => Ok(join::Discovery::HttpsEmbedded),
-        _ => Err(OperationError::invalid("discovery", format!("{word:?} is none of token, https, https-embedded"))),
+        _ => Err(OperationError::invalid("discovery", format!("{word:?} is not one of token, https, https-embedded"))),
     }
 }
 

@@ -57,7 +57,7 @@ pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResul
     let (role, asked) = (role(server, &request), reading(request)?);
     let revision = Revision::parse(&asked.revision);
     if revision.is_none() && !asked.revision.is_empty() {
-        return Err(of_operation(OperationError::invalid("revision", "is none that a watch has sent")));
+        return Err(of_operation(OperationError::invalid("revision", "is not a valid watch revision")));
     }
     let scope = Scope::parse(server, asked, role).map_err(of_operation)?;
     Ok(stream::start(&server.stopping, move |reader| feed(scope, revision, reader)))

@@ -26,7 +26,7 @@ async fn feed(server: Server, filter: Filter, mut after: u64, reader: Reader<Eve
     loop {
         let page = server.ledger.read(|state| Page::of(state, &filter, after));
         if page.is_gap && promised {
-            let lost = format!("events after {after} are no longer kept: this reader was too slow; watch again");
+            let lost = format!("events after {after} are no longer kept: the client was too slow; watch again");
             return Err(reader.fail(Status::data_loss(lost)).await);
         }
         for event in page.events {

@@ -64,7 +64,7 @@ impl Strangers {
         if rates.take(from.parse().ok().map(network), bytes, Instant::now()) {
             return Ok(());
         }
-        Err(later("too many ask from this network without a good token; asking again later"))
+        Err(later("too many requests from this network without a valid token; retrying later"))
     }
 
     /// Reserves a stream slot with [`Self::waits`] if the machine is not yet approved.
@@ -84,7 +84,7 @@ impl Strangers {
     pub(super) fn waits(&self, key: Digest) -> Result<ConnectionSlot<(), Digest>, End> {
         self.streams
             .take_for(key)
-            .ok_or_else(|| later("this key waits here on other connections already; asking again later"))
+            .ok_or_else(|| later("this key is already waiting on other connections to this server; retrying later"))
     }
 }
 

@@ -70,7 +70,7 @@ async fn released(
     match server.ledger.propose(release).await {
         Ok(()) => signing::payload(server, node, (attempt, step), sealing_key).await,
         Err(ProposeError::Refused(refusal)) => {
-            tracing::info!(%node, step = %step.id, why = %refusal, "nothing was released");
+            tracing::info!(%node, step = %step.id, why = %refusal, "payload release refused");
             Err(SignError::Moved)
         }
         Err(other) => Err(other.into()),

@@ -43,7 +43,7 @@ impl Outbox {
     /// Waits for room and enqueues the item. Fails once the response stream is dropped.
     pub(super) async fn send(&self, item: Box<Item>) -> Result<(), Status> {
         let room = poll_fn(|cx| self.queue.lock().poll_ready(cx)).await;
-        room.and_then(|()| self.queue.lock().start_send(item)).map_err(|_| Status::cancelled("the agent is gone"))
+        room.and_then(|()| self.queue.lock().start_send(item)).map_err(|_| Status::cancelled("the agent disconnected"))
     }
 
     /// Ends the response stream with `error`, unless the queue is full.

@@ -141,7 +141,7 @@ pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: 
     if stream.is_recorded() && !stream.server.stopping.is_cancelled() {
         let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment(), how };
         if let Err(err) = Box::pin(stream.server.ledger.propose(ended)).await {
-            tracing::debug!(node = %stream.node.id, %err, "the end of a stream was not recorded");
+            tracing::debug!(node = %stream.node.id, %err, "failed to record the end of an agent stream");
         }
     }
 }
@@ -175,7 +175,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
                 return StreamEnd::Unseen;
             }
             () = probe.unanswered() => {
-                out.try_end(Status::unavailable("a probe got no answer: attach again"));
+                out.try_end(Status::unavailable("liveness probe timed out; reconnect"));
                 return StreamEnd::Silent;
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
@@ -352,7 +352,7 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
     }
     match server.ledger.propose(report).await {
         Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_)) => {
-            tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "a report was refused");
+            tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "agent report refused");
             Ok(())
         }
         other => other.map_err(status::of_propose),

@@ -85,7 +85,7 @@ impl Patience {
                 CallActivity { .. } => now,
             };
             if quiet_since + self.within <= now {
-                return Err(io::Error::new(io::ErrorKind::TimedOut, "nothing was asked for on this connection"));
+                return Err(io::Error::new(io::ErrorKind::TimedOut, "connection idle timeout"));
             }
             self.timer.as_mut().reset(quiet_since + self.within);
         }

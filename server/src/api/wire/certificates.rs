@@ -57,16 +57,22 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
     let force = format!("muster cluster renew {cluster} --force");
     let next = match &hindrance {
         Some(Hindrance::Down(other, _)) => format!(
-            "bring {other} back, or remove it if it is gone for good (docs/machines.md); to renew without it: {force}"
+            "bring {other} back, or remove it if it is permanently gone (docs/machines.md); to renew without it: \
+             {force}"
         ),
-        Some(Hindrance::Joining(other)) => format!("muster describe node {other}; to renew beside it: {force}"),
+        Some(Hindrance::Joining(other)) => {
+            format!("muster describe node {other}; to renew without waiting for it: {force}")
+        }
         Some(Hindrance::Unable(..)) => {
-            format!("muster describe node {name}; mend that, and restart its agent; to renew the others first: {force}")
+            format!(
+                "muster describe node {name}; fix the problem and restart its agent; to renew the others first: \
+                 {force}"
+            )
         }
         Some(Hindrance::Busy(..)) | None => {
             return match state.renewal(node).filter(|renewal| renewal.failures > 0) {
                 Some(failed) => {
-                    let next = format!("muster logs node/{name}; muster cluster renew {cluster} tries again at once");
+                    let next = format!("muster logs node/{name}; to retry now: muster cluster renew {cluster}");
                     (Renewal::Failed, failed.problem.clone(), next)
                 }
                 None => only(Renewal::Waiting),

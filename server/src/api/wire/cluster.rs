@@ -18,10 +18,13 @@ use crate::operations::{OperationError, cluster_spec, cluster_version};
 /// later.
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
     let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
-    let json = json.ok_or_else(|| OperationError::invalid("spec", "is needed"))?;
+    let json = json.ok_or_else(|| OperationError::invalid("spec", "is required"))?;
     let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
     if spec.manifests.is_some() {
-        return Err(OperationError::invalid("spec.manifests", "send the files' content, in the request's `manifests`"));
+        return Err(OperationError::invalid(
+            "spec.manifests",
+            "send the file contents in the request's `manifests` field instead",
+        ));
     }
     // These must be mappings: an imported cluster's own configuration is merged into them before
     // the spec is checked.

@@ -112,7 +112,8 @@ fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Conditi
 fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u64) -> Option<Condition> {
     let ca = |status, reason, before_ms: u64| {
         let (end_ms, name) = first_ca.filter(|(end_ms, _)| end_ms.saturating_sub(before_ms) <= now_ms)?;
-        let message = format!("{name} is valid until {}, and so is all that it has signed", date(end_ms));
+        let message =
+            format!("{name} is valid until {}, which also limits all certificates that it signed", date(end_ms));
         Some(Condition::new(status, reason, message))
     };
     let on_planes = |status, reason, find: &dyn Fn(&Plane) -> Option<CertificateExpiry>| {
@@ -177,7 +178,7 @@ fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
         };
     }
     let (reason, why) = match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem) {
-        "" => ("Overdue", "the next one is on its way"),
+        "" => ("Overdue", "the next one is pending"),
         problem => ("Failing", problem),
     };
     Condition { since_ms, ..Condition::new(False, reason, format!("none since {}: {why}", date(waited_since_ms))) }

@@ -90,7 +90,7 @@ pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
         |node: &&Node| node.maintenance.skipped_in == upgrade.number && !node.runs_at_least(Numbers::of(upgrade.to()));
     let names: Vec<String> = state.nodes_of(&cluster.id).filter(is_behind).map(Node::label).collect();
     let some = names[..names.len().min(NAMES_SHOWN)].join(", ");
-    (!names.is_empty()).then(|| format!("{} skipped machines lack {}, such as {some}", names.len(), upgrade.to()))
+    (!names.is_empty()).then(|| format!("{} skipped machines do not run {}, such as {some}", names.len(), upgrade.to()))
 }
 
 fn count(machines: &[Machine], counts: impl Fn(&Machine) -> bool) -> u32 {
@@ -136,9 +136,9 @@ impl Words<'_> {
             Wait::Unable(at) => {
                 let node = outlook.nodes[at];
                 let may_skip = !node.is_control_plane() && outlook.view.stage.is_some() && node.has_joined();
-                let skip = may_skip.then(|| format!("; `muster node skip {}` leaves it out", node.label()));
+                let skip = may_skip.then(|| format!("; to skip it, run `muster node skip {}`", node.label()));
                 format!(
-                    "{} is waited for: {}{}",
+                    "waiting for {}: {}{}",
                     node.label(),
                     node.why_unable().unwrap_or_default(),
                     skip.unwrap_or_default()
@@ -146,36 +146,37 @@ impl Words<'_> {
             }
             Wait::Hindered(at) => {
                 let hindrance = state.hindrance(outlook.nodes[at], JobKind::UpgradeControlPlane, false);
-                let why = hindrance.map_or("one control plane goes at a time".to_owned(), |it| it.to_string());
+                let why =
+                    hindrance.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
                 format!("{} waits: {why}", outlook.nodes[at].label())
             }
             Wait::Budget(at) => self.budget(at),
             Wait::First(at) => format!("pool {} waits until its first machine runs the new version", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
-                Some(reason) => format!("it is paused: {}; see `muster status`", reason.cause()),
-                None => format!("it is paused; `muster cluster resume {name}` goes on"),
+                Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
+                None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
             },
-            Wait::Hours => format!("it waits for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
+            Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => match cluster.etcd_verdict() {
                 Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unwell(why)) => why,
                 Some(EtcdVerdict::Old(members)) => {
                     format!(
-                        "after their step, these members of etcd still say less than 3.5.26: {}",
+                        "after their upgrade, these etcd members still report a version below 3.5.26: {}",
                         members.join(", ")
                     )
                 }
                 Some(EtcdVerdict::Fit) | None => {
                     let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
-                    problem.unwrap_or_else(|| self.through_link("the members of etcd are asked"))
+                    problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
                 }
             },
             Wait::Snapshot => match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem) {
-                "" => "a snapshot of etcd is taken".to_owned(),
-                why => format!("no snapshot of etcd yet: {why}"),
+                "" => "taking an etcd snapshot".to_owned(),
+                why => format!("no etcd snapshot yet: {why}"),
             },
             Wait::Settings => self.through_link("the API servers must report the version, and settings are reconciled"),
             Wait::Unhealthy(at) => self.unhealthy(at),
-            Wait::Round => self.through_link("the cluster is asked which Nodes are not available"),
+            Wait::Round => self.through_link("checking which Nodes are unavailable"),
         }
     }
 
@@ -203,7 +204,7 @@ impl Words<'_> {
         let others = down().filter(|(_, machine)| !machine.is_in_turn()).take(NAMES_SHOWN).map(|(node, machine)| {
             let why = match (node.away(), machine.turn) {
                 (_, Some(_)) => "drained",
-                (Some(_), None) => "away",
+                (Some(_), None) => "disconnected",
                 (None, None) => "not Ready, or cordoned by somebody else",
             };
             format!("; {} is {why}", node.label())
@@ -218,9 +219,9 @@ impl Words<'_> {
         match wait {
             Wait::Failed(at) => {
                 let node = self.outlook.nodes[at].label();
-                format!("muster logs {node}, and when it is mended: muster node retry {node}")
+                format!("muster logs {node}, and once it is fixed: muster node retry {node}")
             }
-            Wait::Snapshot => format!("mend that, or: {cancel}, and begin again with --no-snapshot"),
+            Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),
         }
     }
@@ -234,10 +235,10 @@ fn doing(node: &Node) -> String {
     }
     if let Some(job) = node.maintenance_job() {
         return match (node.attached, job.phase.as_str()) {
-            (None, _) if job.kind == JobKind::Reboot => "it reboots".to_owned(),
-            (None, _) => format!("its agent went away during {}, which goes on when it is back", job.kind),
-            (Some(_), "") => format!("{} runs", job.kind),
-            (Some(_), phase) => format!("{} runs ({})", job.kind, muster_cluster::claim::word(phase)),
+            (None, _) if job.kind == JobKind::Reboot => "it is rebooting".to_owned(),
+            (None, _) => format!("its agent disconnected during {}, which continues when it reconnects", job.kind),
+            (Some(_), "") => format!("{} is running", job.kind),
+            (Some(_), phase) => format!("{} is running ({})", job.kind, muster_cluster::claim::word(phase)),
         };
     }
     let Some(turn) = &own.turn else {
@@ -247,7 +248,9 @@ fn doing(node: &Node) -> String {
         Step::Draining if !turn.waits_for.is_empty() => &turn.waits_for,
         Step::Draining => "it is being drained",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
-        Step::Returning if node.is_control_plane() => "it has rebooted; its static Pods and all of etcd must be well",
+        Step::Returning if node.is_control_plane() => {
+            "it has rebooted; its static Pods and all etcd members must be healthy"
+        }
         Step::Returning => "it has rebooted, and is not Ready yet",
         Step::Uncordoning => "it is being uncordoned",
         Step::Held => "it is cordoned until `muster node uncordon`",

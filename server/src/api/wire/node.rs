@@ -83,8 +83,8 @@ fn lasting_key(state: &State, node: &Node) -> String {
     let Some(lasting) = node.identity.lasting_key else { return String::new() };
     let place = if lasting.proved.in_firmware { "firmware" } else { "TPM" };
     let remark = match (lasting.copied, node.placement().is_some() && state.lasting_key_of(node).is_none()) {
-        (true, _) => "; it was copied, and lets nobody in",
-        (false, true) => "; its pool does not allow that, so it does not count",
+        (true, _) => "; it was copied and is no longer accepted",
+        (false, true) => "; its pool does not allow that, so it is ignored",
         (false, false) => "",
     };
     format!("{} in its {place}{remark}", lasting.proved.key)
@@ -136,7 +136,7 @@ pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
     let is_decision = matches!(node.phase, Phase::PendingApproval | Phase::Locked);
     if is_decision && shown.role == Role::ControlPlane.word() {
         shown.next.clear();
-        shown.message.push_str(". For a control plane that takes an operator with the role administer");
+        shown.message.push_str(". For a control plane, this requires a user with the role administer");
     }
     shown
 }
@@ -145,7 +145,10 @@ pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
 fn message(node: &Node) -> String {
     let day = &node.facts.wrong_clock;
     if !day.is_empty() && node.attached.is_none() && node.preflight.is_some() {
-        return format!("its clock shows {day}, and its agent can't attach before that is set right; {}", node.message);
+        return format!(
+            "its clock shows {day}, and its agent cannot connect until that is corrected; {}",
+            node.message
+        );
     }
     node.message.clone()
 }
@@ -295,7 +298,7 @@ pub fn parse_fingerprint(field: &str, text: &str) -> Result<Digest, OperationErr
         Some(Ok(())) => Ok(Digest(digest)),
         Some(Err(_)) | None => {
             let problem =
-                "is no fingerprint: it reads sha256: and 64 hexadecimal digits, as the machine's console shows it";
+                "is not a fingerprint: expected sha256: and 64 hexadecimal digits, as shown on the machine's console";
             Err(OperationError::invalid(field, problem))
         }
     }

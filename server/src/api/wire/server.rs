@@ -52,13 +52,14 @@ pub fn upgrade(state: &State) -> String {
         Upgrade::Waits(servers) => {
             let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
             format!(
-                "the upgrade waits for the new program on server {}; until it is finished each server can go back",
+                "the upgrade waits for the new version on server {}; until it is finished, each server can be \
+                 rolled back",
                 servers.join(", ")
             )
         }
         Upgrade::Ready(version) => format!(
-            "all servers run the new program; when it has proved itself: muster server finish-upgrade. That puts version {version} of the state in \
-             force, and no server can go back then"
+            "all servers run the new version; once it works well, run: muster server finish-upgrade. That \
+             activates state version {version}, after which no server can be rolled back"
         ),
     }
 }
@@ -138,7 +139,7 @@ fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Opt
     let wanted = record.map(|record| record.standing);
     match (wanted, member) {
         (Some(ServerStanding::Removed { .. }), Some(_)) => {
-            (ServerState::Removing, "the leader takes it out of the group as soon as that is safe".into())
+            (ServerState::Removing, "the leader removes it from the Raft group as soon as that is safe".into())
         }
         (Some(ServerStanding::Removed { .. }), None) => (
             ServerState::Removed,
@@ -161,10 +162,10 @@ fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Opt
 fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
     let message = match record {
         Some(record) if record.generation == 0 => {
-            "it has not started yet: `muster serve` on its machine, after `muster server join` has ended there; if that was \
-             interrupted, run it again first"
+            "it has not started yet: run `muster serve` on its machine after `muster server join` has finished \
+             there; if that was interrupted, run it again first"
         }
-        _ => "the leader takes it into the group",
+        _ => "the leader is adding it to the Raft group",
     };
     (ServerState::Approved, message.into())
 }
@@ -173,7 +174,7 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
     let leads = status.role == Role::Leader;
     if status.leader == Some(id) {
         let alone = leads && !status.has_majority(SILENT_MS);
-        let why = if alone { "no majority of the voters answers it: it can't change anything" } else { "" };
+        let why = if alone { "it has no quorum and cannot commit changes" } else { "" };
         return (ServerState::Leader, why.into());
     }
     // Only the leader tracks which members are reachable.
@@ -181,11 +182,14 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
         return (ServerState::Unreachable, silence(member));
     }
     if !leads && id != status.id {
-        return (ServerState::Unknown, "only the leader knows whether it answers, and it was not reached".into());
+        return (
+            ServerState::Unknown,
+            "only the leader tracks whether it is reachable, and the leader could not be reached".into(),
+        );
     }
     match (member.voter, wanted) {
         (true, _) if id == status.id && status.role == Role::Candidate => {
-            (ServerState::Candidate, "it asks for votes".into())
+            (ServerState::Candidate, "it is requesting votes".into())
         }
         (true, _) => (ServerState::Follower, String::new()),
         (false, Some(ServerStanding::Voter)) => (ServerState::Promoting, promoting(member)),
@@ -197,14 +201,14 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
 fn clock(offset_ms: i64) -> String {
     let by = offset_ms.unsigned_abs();
     let side = if offset_ms > 0 { "ahead of" } else { "behind" };
-    let words = || format!("its clock is {} {side} what most voters' clocks say: set it", span(by));
+    let words = || format!("its clock is {} {side} the clocks of most voters: correct it", span(by));
     if by > CLOCK_OFF_MS { words() } else { String::new() }
 }
 
 fn silence(member: &Member) -> String {
     let since = match member.silence_ms {
         Some(ms) => format!("it has not answered the leader for {} s", ms / 1_000),
-        None => "it has not answered since this leader leads".into(),
+        None => "it has not answered since this leader was elected".into(),
     };
     match &member.trouble {
         Some(why) => format!("{since}: {why}"),
@@ -214,8 +218,8 @@ fn silence(member: &Member) -> String {
 
 fn promoting(member: &Member) -> String {
     match member.lag_entries {
-        Some(lag) => format!("it gets its vote once it has kept up for a while; it is {lag} entries behind"),
-        None => "it gets its vote once it has kept up for a while".into(),
+        Some(lag) => format!("it becomes a voter once it has kept up for a while; it is {lag} entries behind"),
+        None => "it becomes a voter once it has kept up for a while".into(),
     }
 }
 

@@ -36,7 +36,7 @@ pub fn parse_server(signed: &[u8]) -> Result<admit_server::Claims, String> {
         knows_state,
     }) = ServerStatement::decode(signed)
     else {
-        return Err("the statement is no statement of a server".to_owned());
+        return Err("the statement is not a valid server statement".to_owned());
     };
     let urls = ServerUrls { enrolment: enrolment_urls, nodes: node_urls, operators: operator_urls };
     Ok(admit_server::Claims {
@@ -74,7 +74,7 @@ pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
     let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate, lasting_key }) =
         Statement::decode(signed)
     else {
-        return Err("the statement is no enrolment statement".to_owned());
+        return Err("the statement is not a valid enrolment statement".to_owned());
     };
     let facts = facts.unwrap_or_default().0.accepted()?;
     let (sealing_key, lasting_key) = (sealing_public_key, lasting_key.map(lasting_key_proof));

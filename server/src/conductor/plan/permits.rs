@@ -76,7 +76,8 @@ pub(super) fn taken_away(view: View<'_>) -> impl Iterator<Item = Planned> {
     let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));
     control_planes.filter(|node| node.locked.is_none() && node.is_proven()).filter_map(move |node| {
         let step = node.current_step().filter(|step| step.state == JobState::Running)?;
-        let why = "nothing, since it was away when its permit was freed; the join is retried when it comes back";
+        let why =
+            "nothing, since it was disconnected when its permit was freed; the join is retried when it reconnects";
         (!view.state.may_run(node, step.kind)).then(|| Planned::give_up(step, node.attempt, Cause::Interrupted, why))
     })
 }

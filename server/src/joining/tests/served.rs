@@ -117,7 +117,7 @@ impl Host {
             });
         };
         let asked = self.applicant(served, token);
-        tokio::time::timeout(SOON, asked.ask(&served.url, &mut approve)).await.expect("no answer came")
+        tokio::time::timeout(SOON, asked.ask(&served.url, &mut approve)).await.expect("the join request timed out")
     }
 }
 

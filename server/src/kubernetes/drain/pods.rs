@@ -64,17 +64,19 @@ impl Held {
         let namespace = pod.split('/').next().unwrap_or_default();
         match self {
             Self::TwoBudgets => format!(
-                "Pod {pod} has more than one PodDisruptionBudget, and Kubernetes never evicts such a Pod: leave it one \
+                "Pod {pod} cannot be evicted because it has more than one PodDisruptionBudget: keep only one \
                  (`kubectl -n {namespace} get pdb -o wide`)"
             ),
             Self::NoController => {
-                format!("Pod {pod} has no controller that would make it again: delete it, or move it")
+                format!("Pod {pod} has no controller to recreate it: delete or move the Pod")
             }
-            Self::Stuck(at) => format!("Pod {pod} should have ended at {at}: look at its finalizers and its kubelet"),
+            Self::Stuck(at) => {
+                format!("Pod {pod} should have terminated at {at}: check its finalizers and the kubelet")
+            }
             Self::Budget(why) => format!("Pod {pod} may not be evicted now: {}", why.replacen("The ", "the ", 1)),
-            Self::Refused(why) => format!("the eviction of Pod {pod} fails: {why}"),
-            Self::Ending => format!("Pod {pod} is ending"),
-            Self::Next => format!("Pod {pod} is evicted next"),
+            Self::Refused(why) => format!("failed to evict Pod {pod}: {why}"),
+            Self::Ending => format!("Pod {pod} is terminating"),
+            Self::Next => format!("Pod {pod} will be evicted next"),
         }
     }
 }

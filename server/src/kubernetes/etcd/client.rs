@@ -122,17 +122,17 @@ impl Client {
                     status.as_ref().map(|it| limits::clip_to(&it.version, limits::CLAIM_MAX)).unwrap_or_default();
                 let problem = match self.call(destination, list).await {
                     Ok(Ok(_)) if !lists_by_majority(&version) => {
-                        format!("etcd {version:?} lists what one member knows, and Muster needs 3.5 or later")
+                        format!("etcd {version:?} has no linearizable member list; Muster needs 3.5 or later")
                     }
                     // Checked before any member is dialled: each costs a connection.
                     Ok(Ok(answer)) if answer.members.len() > limits::ETCD_MEMBERS_MAX => {
                         format!(
-                            "it lists {} members, more than {}, which no etcd has",
+                            "etcd lists {} members, more than {} (the supported maximum)",
                             answer.members.len(),
                             limits::ETCD_MEMBERS_MAX
                         )
                     }
-                    Ok(Ok(answer)) if answer.members.is_empty() => "it lists no members".to_owned(),
+                    Ok(Ok(answer)) if answer.members.is_empty() => "etcd lists no members".to_owned(),
                     Ok(Ok(answer)) => return Some((answer.members, linearizable.then(|| destination.clone()))),
                     Ok(Err(_)) | Err(_) if linearizable => continue,
                     Ok(Err(status)) => status.message().to_owned(),
@@ -147,7 +147,8 @@ impl Client {
     /// Removes a member through the destination that served the last linearizable list. An unknown
     /// member counts as removed.
     pub(super) async fn remove(&self, id: &str) -> Result<(), EtcdError> {
-        let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Refused(format!("{id:?} is no member's id")))?;
+        let id = u64::from_str_radix(id, 16)
+            .map_err(|_| EtcdError::Refused(format!("{id:?} is not a valid etcd member ID")))?;
         let destination = self.quorate.as_ref().ok_or_else(|| EtcdError::Unreachable("etcd has no quorum".into()))?;
         let remove =
             |channel| async move { ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await };
@@ -170,7 +171,7 @@ impl Client {
             None => Box::pin(connect(&self.dialer, destination)).await?,
         };
         let answer = timeout(ANSWER_WITHIN, Box::pin(call(channel.clone()))).await;
-        let answer = answer.map_err(|_| failure(destination, "no answer in time"))?;
+        let answer = answer.map_err(|_| failure(destination, "request timed out"))?;
         if answer.is_ok() {
             self.channels.lock().insert(destination.clone(), channel);
         }

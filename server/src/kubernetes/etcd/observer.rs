@@ -134,8 +134,10 @@ impl<'a> Observer<'a> {
 
     async fn ask_agent(&self, agent: &Destination) -> Result<EtcdReport, ConnectError> {
         let name = &agent.node_name;
-        let invalid =
-            || ConnectError { evidence: Evidence::None, message: format!("the agent of {name} gave no etcd report") };
+        let invalid = || ConnectError {
+            evidence: Evidence::None,
+            message: format!("the agent of {name} returned no valid etcd report"),
+        };
         let node = &agent.tunnel.as_ref().ok_or_else(invalid)?.node;
         let (io, mut json) = (open_tunnel(self.server, node, name, TunnelTarget::EtcdReport).await?, Vec::new());
         let read = timeout(REPORT_TIMEOUT, io.take(ANSWER_BYTES_MAX as u64).read_to_end(&mut json)).await;
@@ -163,7 +165,7 @@ impl<'a> Observer<'a> {
                     identity,
                     &[muster_trust::ALPN_H2],
                 );
-                let tls = tls.ok_or_else(|| anyhow::anyhow!("etcd's authority or the certificate can't be used"))?;
+                let tls = tls.ok_or_else(|| anyhow::anyhow!("invalid etcd CA or client certificate"))?;
                 (
                     Client::new(Dialer { tls: TlsConnector::from(Arc::new(tls)), server: Some(self.server.clone()) }),
                     Instant::now(),
@@ -178,14 +180,14 @@ impl Observed {
     /// Describes why the observation has no member list confirmed by a quorum.
     pub(in crate::kubernetes) fn problem(&self) -> String {
         match self {
-            Self::Report(_) => "it has no quorum".to_owned(),
+            Self::Report(_) => "quorum unavailable".to_owned(),
             Self::Failed(errors) => {
                 let mut errors: Vec<ConnectError> = errors.iter().map(|(_, error)| error.clone()).collect();
                 errors.sort_by(|a, b| a.message.cmp(&b.message));
                 errors.dedup_by(|a, b| a.message == b.message);
                 ConnectError::combine(&errors).message
             }
-            Self::NoAccess => "Muster has neither its CA key nor an agent on a control plane".to_owned(),
+            Self::NoAccess => "Muster has neither the etcd CA key nor an agent on a control plane".to_owned(),
         }
     }
 }

@@ -90,14 +90,14 @@ async fn client_lists_members_and_removes_unstarted_learner() {
     assert!(learner.is_unstarted_learner() && learner.member.peer_urls == [etcd.peer_url(4)], "{learner:?}");
     client.remove(&id).await.unwrap();
     assert_eq!(client.look().await.unwrap().len(), 3);
-    client.remove(&id).await.expect("late, or twice, is no harm");
+    client.remove(&id).await.expect("removal is idempotent");
 
     etcd.kill(3);
     let seen = client.look().await.unwrap();
     assert_eq!(told(&seen), [("cp1", true, true), ("cp2", true, true), ("cp3", true, false)]);
     let named = |name: &str| seen.iter().find(|one| one.member.name == name).unwrap().member.id.clone();
     assert!(check_removal(&seen, &named("cp1")).is_err(), "one of the two that are left");
-    client.remove(&named("cp1")).await.expect_err("etcd itself says no as well");
+    client.remove(&named("cp1")).await.expect_err("etcd also rejects the removal");
     assert_eq!(client.look().await.unwrap().len(), 3);
     check_removal(&seen, &named("cp3")).unwrap();
     client.remove(&named("cp3")).await.unwrap();
@@ -130,7 +130,7 @@ async fn client_skips_unresponsive_members_and_requires_quorum() {
     assert_eq!(told(&seen), [("cp1", true, false), ("cp2", true, true), ("cp3", true, true)]);
     etcd.kill(3);
     let err = client.look().await.unwrap_err();
-    assert_eq!(err, "it has no quorum");
+    assert_eq!(err, "quorum unavailable");
     assert!(matches!(client.remove(&seen[0].member.id).await, Err(EtcdError::Unreachable(_))));
     etcd.freeze(1, false);
 }

@@ -129,7 +129,7 @@ impl ApiServers {
             match answer.await {
                 Ok(Readiness::Ready) => {
                     self.turn = self.turn.wrapping_add(1);
-                    return Condition::new(True, "Ready", format!("{endpoint} leads to a ready API server"));
+                    return Condition::new(True, "Ready", format!("the API server behind {endpoint} is ready"));
                 }
                 Ok(Readiness::NotReady(checks)) => {
                     let message = format!("the API server behind {endpoint} fails its readiness checks: {checks}");
@@ -138,7 +138,7 @@ impl ApiServers {
                 Err(
                     Trouble::NotServing(why) | Trouble::Down { condition: LinkCondition::Untrusted, message: why, .. },
                 ) => {
-                    return Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {why}"));
+                    return Condition::new(False, "EndpointUnreachable", format!("{endpoint} is unavailable: {why}"));
                 }
                 Err(trouble) => last = trouble.to_link().1,
             }
@@ -147,7 +147,7 @@ impl ApiServers {
         if agents > 0 || !cluster.is_connected() || cluster.credentials.is_none() {
             Condition::new(Unknown, "Unreachable", message)
         } else if self.had_endpoint {
-            Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {last}"))
+            Condition::new(False, "EndpointUnreachable", format!("{endpoint} is unavailable: {last}"))
         } else {
             // The kubeconfig names another server, and no agent can probe from inside.
             Condition::new(NotApplicable, "NoAccess", message)

@@ -130,7 +130,7 @@ impl Components {
         let (cache, now_ms) = (shared.nodes.lock(), shared.server.ledger.clock_ms());
         let judged = shared.server.ledger.read(|state| {
             let cluster = state.clusters.get(&shared.id)?;
-            let not_watching = || Condition::new(Unknown, "APIUnavailable", "the watch of Nodes is down");
+            let not_watching = || Condition::new(Unknown, "APIUnavailable", "the Node watch is down");
             let mut all = Conditions::from([
                 (NodesReady, cache.current().map_or_else(not_watching, |nodes| of_nodes(state, cluster, nodes))),
                 (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| self.judge_dns(cluster, slices))),
@@ -216,7 +216,7 @@ impl Components {
         let condition = if renewal.first_seen.elapsed() >= duration {
             failed("LeaseExpired", format!("no {component} has renewed its Lease since {}", renewal.time))
         } else if renewal.was_fresh {
-            Condition::new(True, "LeaseRenewed", format!("{component} renews its Lease"))
+            Condition::new(True, "LeaseRenewed", format!("{component} is renewing its Lease"))
         } else {
             // A new leader keeps a failure that the previous one has recorded.
             Some(cluster.condition(kind)).filter(|it| it.status == False).unwrap_or_else(|| {

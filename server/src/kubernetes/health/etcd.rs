@@ -56,7 +56,8 @@ pub(super) fn conditions(
             if voters.saturating_sub(down.len()) >= quorum(voters) && !is_unreadable {
                 (unknown.clone(), unknown)
             } else {
-                let lost = Condition::new(False, "QuorumLost", format!("no member answers: {}", observed.problem()));
+                let lost =
+                    Condition::new(False, "QuorumLost", format!("no etcd member responds: {}", observed.problem()));
                 (lost.on_nodes(down), no_quorum())
             }
         }
@@ -74,9 +75,11 @@ pub(super) fn conditions(
                     "QuorumLost",
                     format!("an API server cannot read from etcd: {}", servers.message),
                 ),
-                False | Unknown | NotApplicable => {
-                    Condition::new(Unknown, "APIUnavailable", "only the API servers show it")
-                }
+                False | Unknown | NotApplicable => Condition::new(
+                    Unknown,
+                    "APIUnavailable",
+                    "etcd is observed only through the API servers, whose status is inconclusive",
+                ),
             };
             (has_quorum, rest)
         }
@@ -118,9 +121,9 @@ fn of_quorum(report: &EtcdReport) -> Condition {
     let (all, needed) = (voters().count(), quorum(voters().count()));
     let message = match all - down.len() {
         up if up >= needed => {
-            format!("{up} of {all} voters answer, but cannot commit: check the network and the disks")
+            format!("{up} of {all} voters respond but cannot commit: check the network and the disks")
         }
-        up => format!("{up} of {all} voters answer, and {needed} are needed; down: {}", down.join(", ")),
+        up => format!("{up} of {all} voters respond, but quorum requires {needed}; down: {}", down.join(", ")),
     };
     Condition::new(False, "QuorumLost", message).on_nodes(down)
 }
@@ -131,7 +134,7 @@ fn of_alarms(report: &EtcdReport) -> Condition {
     match alarms.first() {
         _ if alarms.contains("CORRUPT") => Condition::new(False, "Corrupt", "etcd has raised the CORRUPT alarm"),
         _ if alarms.contains("NOSPACE") => {
-            Condition::new(False, "NoSpace", "etcd has raised the NOSPACE alarm, and refuses all writes")
+            Condition::new(False, "NoSpace", "etcd has raised the NOSPACE alarm, and rejects all writes")
         }
         Some(alarm) => Condition::new(False, "Alarm", format!("etcd has raised the {alarm} alarm")),
         None if report.has_quorum && statuses().next().is_some() => {
@@ -149,12 +152,12 @@ fn of_members(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bool) -> 
     };
     let is_isolated =
         |member: &MemberReport| report.has_quorum && member.status.as_ref().is_some_and(|it| !it.has_leader);
-    find("MemberDown", "does not answer", &|it| !it.learner && it.status.is_none())
+    find("MemberDown", "is not responding", &|it| !it.learner && it.status.is_none())
         .or_else(|| find("MemberDown", "has no leader", &|it| !it.learner && is_isolated(it)))
         .or_else(|| (!report.has_quorum).then(no_quorum))
         .or_else(|| find("LearnerNotPromoted", "is a learner", &|it| it.learner))
         .or_else(|| find("MemberWithoutNode", "has no Node", &|it| !has_node(it)))
-        .unwrap_or_else(|| Condition::new(True, "Ready", "every member answers"))
+        .unwrap_or_else(|| Condition::new(True, "Ready", "all members are responding"))
 }
 
 fn of_space(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
@@ -162,7 +165,7 @@ fn of_space(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
         let status = member.status.as_ref()?;
         let known = [status.quota_bytes].into_iter().chain(quotas.get(&member.name).copied());
         let quota = known.into_iter().find(|bytes| *bytes > 0).unwrap_or(DEFAULT_QUOTA_BYTES);
-        let text = format!("the database of {} has {} of {} MiB", label(member), status.db_bytes >> 20, quota >> 20);
+        let text = format!("the database of {} uses {} of {} MiB", label(member), status.db_bytes >> 20, quota >> 20);
         (status.db_bytes >= quota / 100 * NEAR_QUOTA_PERCENT).then(|| (label(member), text))
     };
     match &report.members.iter().filter_map(near_quota).collect::<Vec<_>>()[..] {

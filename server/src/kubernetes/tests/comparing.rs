@@ -45,12 +45,12 @@ async fn externally_deleted_token_is_reported_or_replaced() {
     }
     let there = |double: &Double| double.names(SECRETS);
     reconnect(&double, &world).await;
-    until("a look at each", async || {
+    until("a check of each token", async || {
         let looks = double.calls().iter().filter(|call| call.starts_with("DRY DELETE")).count();
         if looks >= 3 { Ok(()) } else { Err(looks) }
     })
     .await;
-    assert_eq!((there(&double).len(), told(&world, "")), (3, 0), "to look changes nothing");
+    assert_eq!((there(&double).len(), told(&world, "")), (3, 0), "the check must not modify anything");
     for id in [&first, &second, &line] {
         double.remove(SECRETS, &name(id)).unwrap();
     }
@@ -58,9 +58,13 @@ async fn externally_deleted_token_is_reported_or_replaced() {
     world.until_token(&first, BootstrapTokenState::Deleted).await;
     let differs = |id: &TokenId| world.state(|state| state.bootstrap_tokens[id].differs);
     for id in [&second, &line] {
-        until("the word", async || if differs(id) == Some(TokenDifference::Missing) { Ok(()) } else { Err(()) }).await;
+        until(
+            "the Missing status",
+            async || if differs(id) == Some(TokenDifference::Missing) { Ok(()) } else { Err(()) },
+        )
+        .await;
     }
-    assert_eq!(told(&world, "gone from the cluster"), 3);
+    assert_eq!(told(&world, "missing from the cluster"), 3);
     // Issue the replacement token by hand, because the controller that would do so is not running.
     let token = world.line(Purpose::Node(waits)).await;
     world.until_token(&token, BootstrapTokenState::Present).await;
@@ -84,7 +88,7 @@ async fn leftover_secret_is_deleted_and_foreign_secret_is_kept() {
     double.put(SECRETS, foreign);
     until("the sweep", async || {
         reconnect(&double, &world).await;
-        if told(&world, "has been deleted now") > 0 { Ok(()) } else { Err(double.names(SECRETS)) }
+        if told(&world, "has now been deleted") > 0 { Ok(()) } else { Err(double.names(SECRETS)) }
     })
     .await;
     assert_eq!(double.names(SECRETS), ["bootstrap-token-zzzzzz"]);

@@ -184,12 +184,16 @@ async fn discovery_file_contains_only_presented_token() {
         assert_eq!((status, tree["users"][0]["user"]["token"].as_str()), (200, Some(token.as_str())));
     }
     let told = world.state(|state| {
-        let told =
-            state.events.iter().filter(|event| event.message.ends_with("goes to 127.0.0.1, as a discovery file"));
+        let told = state
+            .events
+            .iter()
+            .filter(|event| event.message.ends_with("was released to 127.0.0.1, as a discovery file"));
         told.map(|event| event.message.clone()).collect::<Vec<_>>()
     });
-    let expected =
-        format!("a join line (worker) for node w9 with token {} goes to 127.0.0.1, as a discovery file", line.token);
+    let expected = format!(
+        "a join command (worker) for node w9 with token {} was released to 127.0.0.1, as a discovery file",
+        line.token
+    );
     assert_eq!(told, [expected], "the same address is recorded once");
     served.shutdown.cancel();
     world.stop().await;
@@ -240,7 +244,7 @@ async fn discovery_serves_only_get_and_head_over_https_http1() {
         let (status, _, body) = served.ask(&[b"http/1.1"], &request(method)).await.unwrap();
         assert!(status == 405 && body.contains("GET"), "{method}: {body}");
     }
-    assert_eq!(served.ask(&[b"h2"], &request("GET")).await, None, "an agent is not to be led here");
+    assert_eq!(served.ask(&[b"h2"], &request("GET")).await, None, "HTTP/2 clients such as agents must be rejected");
     let mut plain = TcpStream::connect(served.address).await.unwrap();
     plain.write_all(request("GET").as_bytes()).await.unwrap();
     let mut answer = Vec::new();

@@ -110,8 +110,8 @@ async fn oversized_or_invalid_response_fails_link_and_is_not_logged() {
     for (format, babbler, why) in [
         (LogFormat::Text, babble(200, 1), "cannot be parsed"),
         (LogFormat::Json, babble(200, 1), "cannot be parsed"),
-        (LogFormat::Text, babble(200, usize::MAX), "more than 16 MiB"),
-        (LogFormat::Json, babble(500, usize::MAX), "more than 16 MiB"),
+        (LogFormat::Text, babble(200, usize::MAX), "exceeds 16 MiB"),
+        (LogFormat::Json, babble(500, usize::MAX), "exceeds 16 MiB"),
     ] {
         let (pki, (log, guard)) = (mk_pki(), logging::tests::capture(format));
         let port = babbler.start(&pki).await;
@@ -151,7 +151,7 @@ async fn watch_limits_object_size_but_not_stream_length() {
         let mut events = pin!(within("a watch", api.watch(&WatchParams::default(), "0")).await.unwrap());
         Trouble::from(within("its end", events.next()).await.unwrap().unwrap_err())
     };
-    assert!(trouble.to_string().contains("an object of the API server has more than 4 MiB"), "{trouble}");
+    assert!(trouble.to_string().contains("an object from the API server exceeds 4 MiB"), "{trouble}");
     assert!(endless.taken().await <= OBJECT_BYTES_MAX + ON_THE_WAY);
 }
 

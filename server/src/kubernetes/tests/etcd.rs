@@ -70,7 +70,7 @@ async fn replacement_machine_waits_for_old_member_removal() {
     let (mut etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.len() == 3).await;
     etcd.kill(3);
-    world.until_etcd("one that is sick", |seen| seen.members.iter().any(|one| !one.healthy)).await;
+    world.until_etcd("an unhealthy member", |seen| seen.members.iter().any(|one| !one.healthy)).await;
     let seen = world.etcd();
     let named = |name: &str| seen.members.iter().find(|one| one.member.name == name).unwrap().member.id.clone();
     let node = world.comes_to_etcd("machine-new", "cp3", &etcd.address(3)).await;
@@ -81,7 +81,7 @@ async fn replacement_machine_waits_for_old_member_removal() {
 
     let remove = |member| RemoveEtcdMember { cluster: CLUSTER.into(), member, reason: "its disk is new".into() };
     let refused = world.server.ledger.propose(remove(named("cp1"))).await.unwrap_err().to_string();
-    assert!(refused.contains("etcd would stop"), "{refused}");
+    assert!(refused.contains("etcd would lose quorum"), "{refused}");
     world.server.ledger.propose(remove(named("cp3"))).await.unwrap();
     world.until_etcd("its end", |seen| seen.members.len() == 2 && seen.removals.is_empty()).await;
     world.grants(&node).await.unwrap();

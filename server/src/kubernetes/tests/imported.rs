@@ -160,7 +160,7 @@ async fn survey_reads_config_and_reports_access_errors() {
     let calls = double.calls().len();
     let refused = survey(&mk_kubeconfig(&other, double.port, token(TOKEN))).await.unwrap_err();
     assert!(refused.contains("certificate"), "{refused}");
-    assert_eq!(double.calls().len(), calls, "who can't show the authority is told nothing");
+    assert_eq!(double.calls().len(), calls, "an untrusted server must receive no requests");
     let refused = survey(&mk_kubeconfig(&pki, 1, token(TOKEN))).await.unwrap_err();
     assert!(refused.contains("127.0.0.1"), "{refused}");
 }

@@ -50,7 +50,7 @@ async fn node_joins_with_own_token_and_one_approved_csr() {
     world.has_joined(&id).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
     assert!(double.names(SECRETS).is_empty());
-    until("the Node's word", async || {
+    until("the Node's status", async || {
         let node = world.node(&id);
         if node.api.is_some() && node.phase == Phase::Ready { Ok(()) } else { Err(node.phase) }
     })
@@ -125,7 +125,7 @@ async fn node_status_is_tracked_across_watch_expiry() {
     assert_eq!(world.node(&id).phase, Phase::Ready, "as its agent has reported");
     double.put(NODES, node("cp1", "True"));
     double.put(NODES, node("stranger", "True"));
-    until("the Node's word", async || if world.node(&id).api.is_some() { Ok(()) } else { Err(()) }).await;
+    until("the Node's status", async || if world.node(&id).api.is_some() { Ok(()) } else { Err(()) }).await;
     double.put(NODES, node("cp1", "Unknown"));
     until_message(&world, &id, Phase::WaitingForNodeReady, "no network plugin").await;
     double.put(NODES, node("cp1", "True"));
@@ -136,7 +136,7 @@ async fn node_status_is_tracked_across_watch_expiry() {
     double.forget();
     double.fault(Fault::None);
     until_message(&world, &id, Phase::WaitingForNodeReady, "gone").await;
-    assert_eq!(world.condition(), Some(LinkCondition::Connected), "to be forgotten is no fault");
+    assert_eq!(world.condition(), Some(LinkCondition::Connected), "an expired watch is not a link failure");
     world.stop().await;
 }
 

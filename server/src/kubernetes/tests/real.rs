@@ -20,7 +20,7 @@ pub(super) struct Lab {
     run: tempfile::TempDir,
 }
 
-#[expect(clippy::disallowed_methods, reason = "where the lab is, is said by the environment")]
+#[expect(clippy::disallowed_methods, reason = "the lab directory comes from the environment")]
 pub(super) fn lab_at(port: u16) -> Lab {
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let run = tempfile::tempdir().unwrap();

@@ -16,7 +16,7 @@ use super::{
 };
 
 async fn until_differs(world: &World, id: &TokenId, wanted: Option<TokenDifference>) {
-    until("the word on the token", async || {
+    until("the token's drift status", async || {
         let seen = world.state(|state| state.bootstrap_tokens[id].differs);
         if seen == wanted { Ok(()) } else { Err(seen) }
     })
@@ -61,7 +61,7 @@ async fn unsigned_token_is_reported_and_does_not_block_others() {
         double.signer(Signer::On);
         world.until_token(&id, BootstrapTokenState::Present).await;
         until_differs(&world, &id, None).await;
-        assert_eq!(told(&world, "TokenDiffers"), told_then, "it is told once");
+        assert_eq!(told(&world, "TokenDiffers"), told_then, "the event is recorded only once");
         assert_eq!(world.condition(), Some(LinkCondition::Connected));
     }
     world.stop().await;

@@ -37,7 +37,7 @@ const AT_ONCE: usize = 32;
 /// The timeout for all machines to complete one stage.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-#[expect(clippy::disallowed_methods, reason = "how many is said by the environment")]
+#[expect(clippy::disallowed_methods, reason = "the number of machines comes from the environment")]
 fn machines() -> usize {
     std::env::var("THOUSAND").ok().and_then(|text| text.parse().ok()).unwrap_or(1_000)
 }

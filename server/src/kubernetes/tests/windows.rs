@@ -79,7 +79,7 @@ async fn kubeadm_certs_is_deleted_and_key_rotated_after_join() {
 async fn public_cluster_info_is_reported_and_closed_on_request() {
     let (double, world) = start().await;
     let public = || world.cluster().link.and_then(|link| link.cluster_info_public);
-    until("word of it", async || if public() == Some(true) { Ok(()) } else { Err(public()) }).await;
+    until("the public access status", async || if public() == Some(true) { Ok(()) } else { Err(public()) }).await;
     assert!(
         double.get(PUBLIC_BINDINGS, CLUSTER_INFO_BINDING).is_some(),
         "it is kubeadm's, and stays until somebody asks"

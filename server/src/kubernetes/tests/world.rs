@@ -43,7 +43,7 @@ pub(super) async fn until<T: std::fmt::Debug>(what: &str, look: impl AsyncFn() -
     loop {
         match look().await {
             Ok(()) => return,
-            Err(seen) if began.elapsed() > SOON => panic!("{what} has not come; seen last: {seen:?}"),
+            Err(seen) if began.elapsed() > SOON => panic!("timed out waiting for {what}; last seen: {seen:?}"),
             Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
         }
     }
@@ -411,5 +411,5 @@ pub(super) fn pki_of(directory: &std::path::Path) -> ClusterPki {
 
 /// Awaits `work`, and panics if it takes longer than `SOON`.
 pub(super) async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(SOON, work).await.unwrap_or_else(|_| panic!("{what} takes too long"))
+    tokio::time::timeout(SOON, work).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }

@@ -33,7 +33,7 @@ fn approved_server_is_added_as_learner() {
     world.run();
     assert_eq!(world.plan(), []);
     world.keep_up(2);
-    assert_eq!(world.plan(), [], "a learner stays one until an operator says otherwise");
+    assert_eq!(world.plan(), [], "a learner is promoted only on request");
     world.moved(2, "10.9.9.9:9446");
     assert_eq!(world.plan(), [Step::SetAddress { server: 2, address: "10.9.9.9:9446".into() }]);
 }
@@ -47,7 +47,7 @@ fn promotion_requires_catch_up_data_keys_and_voter_certificate() {
     assert_eq!(world.plan(), [Step::HandDataKeys(2)], "first the keys");
     world.take(&Step::HandDataKeys(2));
     world.certified.clear();
-    assert_eq!(world.plan(), [], "others would not know it for a voter");
+    assert_eq!(world.plan(), [], "it has no voter's certificate yet");
     world.certified.insert(2);
     assert_eq!(world.plan(), [voters([1, 2])]);
     world.kept_up.clear();
@@ -137,7 +137,7 @@ fn voter_removal_waits_for_responsive_quorum() {
     assert_eq!(world.plan(), [voters([1, 2])]);
     world.fall_silent(2);
     world.done(remove(3, true));
-    assert_eq!(world.plan(), [voters([1, 2])], "an operator took it upon himself");
+    assert_eq!(world.plan(), [voters([1, 2])], "the removal was forced");
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn member_without_record_is_removed_unless_first_server() {
     world.joined(2);
     world.done(remove(2, false));
     world.state.servers.remove(&2);
-    assert_eq!(world.plan(), [Step::RemoveMember(2)], "its gravestone is forgotten, its number is not");
+    assert_eq!(world.plan(), [Step::RemoveMember(2)], "its tombstone is gone, but its id is known to be used");
 }
 
 #[test]

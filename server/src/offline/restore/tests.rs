@@ -51,7 +51,7 @@ async fn restore_refuses_non_empty_directory() {
     assert!(error.to_string().contains("is not empty") && error.to_string().contains("notes"), "{error}");
     let left: Vec<_> = std::fs::read_dir(host.data_dir()).unwrap().collect();
     assert_eq!(left.len(), 1);
-    assert!(!host.home.path().join("data-seal").exists(), "a key was made for nothing");
+    assert!(!host.home.path().join("data-seal").exists(), "a refused restore must not create a seal key");
     std::fs::remove_file(host.data_dir().join("notes")).unwrap();
     std::fs::create_dir(host.data_dir().join(LOST_AND_FOUND)).unwrap();
     fill(&host.config, mk_contents()).await.unwrap();

@@ -43,7 +43,8 @@ fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> O
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
     let live = tokens.filter(|token| token.standing(now_ms) == TokenStanding::Live);
     let live: Vec<String> = live.map(|token| format!("{} of pool {}", token.id, token.pool)).collect();
-    (!live.is_empty()).then(|| format!("live tokens lose their pool, and let no machine in any more: {}", listed(live)))
+    (!live.is_empty())
+        .then(|| format!("live tokens lose their pool, and can no longer enrol machines: {}", listed(live)))
 }
 
 /// Returns notes on nodes that do not match the `new` spec, one per reason. A node keeps the pool
@@ -55,9 +56,11 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
         let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&place.pool).map(|it| (&it.labels, &it.taints)));
         let why = match is_named.get(&place.name) {
             Some((pool, _)) if pool.name != place.pool => {
-                format!("listed in pool {}, and stay in pool {} until they join anew", pool.name, place.pool)
+                format!("listed in pool {}, and stay in pool {} until they rejoin", pool.name, place.pool)
             }
-            Some((_, named)) if !node.facts.fit(&named.selector) => "other hardware than the file names".to_owned(),
+            Some((_, named)) if !node.facts.fit(&named.selector) => {
+                "hardware does not match the file's selector".to_owned()
+            }
             None if was_named.contains_key(&place.name) => "no longer in the file, and stay in the cluster".to_owned(),
             _ if node.has_joined() && registration(&cluster.spec, place) != registration(new, place) => {
                 "another address or providerID, which takes effect only when they join again".to_owned()

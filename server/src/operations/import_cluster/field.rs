@@ -56,7 +56,7 @@ async fn apply_rejects_node_name_longer_than_63_characters() {
     for is_there in [false, true] {
         for dry_run in [true, false] {
             let refused = apply(&founded, &named(name), dry_run).await.unwrap_err();
-            assert!(refused.starts_with("spec.pools[0].nodes[0].name: ") && refused.contains("takes 63"), "{refused}");
+            assert!(refused.starts_with("spec.pools[0].nodes[0].name: ") && refused.contains("allows 63"), "{refused}");
         }
         // `muster node import` updates an existing cluster, so cover that case too.
         apply(&founded, &named(&"n".repeat(63)), is_there).await.unwrap();
@@ -102,7 +102,7 @@ async fn kubespray_cluster_imports_as_workers_only() {
     let (cluster, said) = import(&founded, &mk_pki(), bare(), found.into()).await.unwrap();
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("certificatesDir is /etc/kubernetes/ssl"), "{said}");
-    assert!(said.contains("etcd.external.certFile in kubeadm-config: it has one node's name"), "{said}");
+    assert!(said.contains("etcd.external.certFile in kubeadm-config: it contains one node's name"), "{said}");
     // Workers' kubelets must still find the CA after applying a cluster file that omits the flag.
     let mut file = mk_file(json!({ "name": "worker", "role": "worker", "count": 2 }));
     file["kubernetes"] = json!({ "version": "v1.36.2", "endpoint": "192.0.2.11:6443" });
@@ -159,7 +159,7 @@ async fn import_warns_about_shared_cas() {
     let (id, notes) =
         run(&founded.server, request(), Import { spec, files, kubeconfig: None, found: None }).await.unwrap();
     let said = founded.server.ledger.read(|state| cluster_spec::warnings(&state.clusters[&id], 0)).join("\n");
-    assert!(said.contains("speak as the front proxy") && said.contains("each kubelet too, may read"), "{said}");
-    assert!(notes.concat().contains("cluster prod has the same authority"), "{notes:?}");
+    assert!(said.contains("act as the front proxy") && said.contains("including each kubelet, may read"), "{said}");
+    assert!(notes.concat().contains("cluster prod has the same CA"), "{notes:?}");
     founded.stop().await;
 }

@@ -64,7 +64,7 @@ fn omitted_fields_are_filled_from_cluster() {
     );
     assert_eq!(spec.kubernetes.pod_subnet, "198.19.0.0/16");
     let without = settled(bare(), Some(&mk_found(""))).unwrap();
-    assert_eq!(without.kubernetes.endpoint, "192.0.2.11:6443", "then there is only the kubeconfig's");
+    assert_eq!(without.kubernetes.endpoint, "192.0.2.11:6443", "falls back to the kubeconfig's endpoint");
     let written = with(|own| own.version = "v1.36.2".into());
     assert_eq!(settled(written, None).unwrap().kubernetes.endpoint, "192.0.2.11:6443");
     assert!(settled(bare(), None).unwrap_err().contains("kubeadm-config"));

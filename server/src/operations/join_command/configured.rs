@@ -29,11 +29,11 @@ const WAITS_FOR: Duration = Duration::from_secs(24 * 3600);
 /// Checks that the requested join command can wait for an uninitialised cluster.
 pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), OperationError> {
     let why = if order.node_name.is_none() {
-        "a line that waits for it is for one node: name it with --node-name"
+        "a join command that waits for one must name its node: use --node-name"
     } else if order.discovery != Discovery::Token {
-        "a machine can wait for it with --discovery token alone"
+        "waiting for one requires --discovery token"
     } else if cluster.spec.has_closed_cluster_info() {
-        "its cluster-info will not be public (clusterInfo: closed), so only a machine with an agent can wait for it"
+        "its cluster-info will not be public (clusterInfo: closed), so only a machine with an agent can wait for one"
     } else {
         return Ok(());
     };
@@ -67,7 +67,8 @@ pub(super) fn render(
     record: &BootstrapToken,
 ) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
-    let (place, role) = place(cluster, record).ok_or_else(|| anyhow!("token {} is for no named line", record.id))?;
+    let (place, role) =
+        place(cluster, record).ok_or_else(|| anyhow!("token {} does not belong to a named join command", record.id))?;
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {

@@ -56,8 +56,7 @@ pub(super) async fn known_token(
     let known = known.await;
     if known.is_err() {
         let taken_back = server.ledger.propose(RevokeToken { id: token.clone() }).await;
-        taken_back
-            .unwrap_or_else(|err| tracing::debug!(%token, %err, "a token that nobody waits for was not taken back"));
+        taken_back.unwrap_or_else(|err| tracing::debug!(%token, %err, "failed to revoke an abandoned token"));
     }
     known.map(|()| token)
 }
@@ -102,7 +101,7 @@ fn check_way(cluster: &Cluster) -> Result<(), OperationError> {
         None => Ok(()),
         Some(link) if link.condition == LinkCondition::Connected => Ok(()),
         Some(link) => Err(OperationError::NotNow(format!(
-            "the link to the API of cluster {name} is {:?}: {}: nobody can make a token known to it",
+            "the link to the API of cluster {name} is {:?}: {}; cannot create a bootstrap token",
             link.condition, link.message
         ))),
     }
@@ -136,7 +135,7 @@ async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(
         Some(BootstrapTokenState::Present) => Some(Ok(())),
         Some(BootstrapTokenState::Minted) => None,
         Some(BootstrapTokenState::Ending | BootstrapTokenState::Deleted) | None => {
-            Some(Err(OperationError::NotNow(format!("token {id} was revoked meanwhile"))))
+            Some(Err(OperationError::NotNow(format!("token {id} was revoked during the request"))))
         }
     };
     if let Ok(outcome) = timeout(KNOWN_WITHIN, server.ledger.until(|_| true, settled)).await {
@@ -152,5 +151,5 @@ async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(
             (None, None) => "see `muster events -w`".to_owned(),
         }
     });
-    Err(OperationError::Timeout(format!("token {id} was not made known to the cluster in time: {why}")))
+    Err(OperationError::Timeout(format!("token {id} was not created in the cluster in time: {why}")))
 }

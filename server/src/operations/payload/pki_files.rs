@@ -82,7 +82,7 @@ mod tests {
         let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
         assert!(cluster.spec.has_external_etcd());
         let warnings = cluster_spec::warnings(&cluster, founded.server.ledger.now_ms());
-        assert!(!warnings.iter().any(|warning| warning.contains("etcd is outside")), "{warnings:?}");
+        assert!(!warnings.iter().any(|warning| warning.contains("etcd is external")), "{warnings:?}");
         let laid = render(&founded.server, &cluster).unwrap();
         for name in ["etcd/ca.crt", "apiserver-etcd-client.crt", "apiserver-etcd-client.key"] {
             let path = format!("{DEFAULT_CERTIFICATES_DIR}/{name}");

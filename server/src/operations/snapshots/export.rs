@@ -54,12 +54,11 @@ impl Export {
         let none = || format!("there is no such snapshot; see `muster cluster snapshot list {name}`");
         let snapshot = snapshot.ok_or_else(|| OperationError::NotFound(none()))?;
         let number = snapshot.number;
-        let lost =
-            || format!("no server that answers has snapshot {number}; see `muster cluster snapshot list {name}`");
+        let lost = || format!("no reachable server has snapshot {number}; see `muster cluster snapshot list {name}`");
         let source = Source::open(server, &snapshot).await.ok_or_else(|| OperationError::NotNow(lost()))?;
         server.ledger.propose(ReleaseSnapshot { cluster: id.clone(), number, caller }).await?;
         let private = Secret::SnapshotKey(id, &snapshot.key.id).open(&keys.sealer, &snapshot.key.secret)?;
-        let decryptor = Decryptor::new(SealingPrivateKey::from_bytes(&private).context("the key of a snapshot")?);
+        let decryptor = Decryptor::new(SealingPrivateKey::from_bytes(&private).context("parsing the snapshot's key")?);
         let (pki, configuration) = payload::restore::render(server, &cluster, &snapshot.node)?;
         let mut first = Builder::new(Vec::new());
         add(&mut first, &snapshot, ("kubeadm.yaml", 0o600), configuration.as_bytes())?;

@@ -51,7 +51,7 @@ pub async fn keep(server: Server) {
         if last.as_ref() != Some(&now) || looked.elapsed() >= LOOK_EVERY {
             let found = Box::pin(round(&server, &now)).await.err().map(|err| format!("{err:#}")).unwrap_or_default();
             if !found.is_empty() && found != problem {
-                tracing::warn!(err = found, "this server lacks a snapshot of etcd; trying on");
+                tracing::warn!(err = found, "failed to sync etcd snapshots to this server; retrying");
             }
             (last, looked, problem) = (Some(now), Instant::now(), found);
         }

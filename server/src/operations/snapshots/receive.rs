@@ -74,5 +74,7 @@ fn verifier(server: &Server, cluster: &ClusterId, id: &str) -> Result<Verifier, 
     let (keys, sealed) = (server.keys()?, pending.ok_or(SignError::Moved)?.secret);
     let private = Secret::SnapshotKey(cluster, id).open(&keys.sealer, &sealed).ok();
     let private = private.and_then(|bytes| SealingPrivateKey::from_bytes(&bytes).ok());
-    private.map(Verifier::new).ok_or_else(|| SignError::Request(format!("server {} cannot unseal its key", server.id)))
+    private
+        .map(Verifier::new)
+        .ok_or_else(|| SignError::Request(format!("server {} cannot unseal the snapshot's key", server.id)))
 }

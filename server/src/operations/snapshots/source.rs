@@ -74,7 +74,7 @@ impl Source {
             return Ok(server.snapshots.work(move |disk| disk.read(&id, offset)).await?);
         }
         let peer = server.ledger.status().members.get(&self.holder).map(|member| member.peer.clone());
-        let Some(peer) = peer else { bail!("it is no member of the fleet") };
+        let Some(peer) = peer else { bail!("the server is not a member of the fleet") };
         let ask = SnapshotAsk::Read { id, offset };
         Ok(server.peers.read_snapshot(self.holder, &peer, ask, PIECE_WITHIN).await??.0)
     }
@@ -90,7 +90,7 @@ pub(super) async fn is_sound_here(server: &Server, snapshot: &Snapshot) -> bool 
     let (id, sha256) = (snapshot.key.id.clone(), snapshot.content.sha256);
     let look = server.snapshots.work(move |disk| {
         if !disk.is_sound(&id, sha256)? {
-            tracing::error!(id, "this server's copy of a snapshot of etcd is damaged, and is deleted: check its disk");
+            tracing::error!(id, "deleting this server's damaged copy of an etcd snapshot; check its disk");
             return disk.remove(&id).map(|()| false);
         }
         Ok(true)

@@ -97,7 +97,7 @@ impl Disk {
     /// # Errors
     /// Returns an error if `id` is not a valid snapshot ID.
     pub fn path(&self, id: &str) -> io::Result<PathBuf> {
-        is_snapshot_id(id).then(|| self.folder.join(id)).ok_or_else(|| io::Error::other("that is no snapshot's id"))
+        is_snapshot_id(id).then(|| self.folder.join(id)).ok_or_else(|| io::Error::other("invalid snapshot ID"))
     }
 
     fn names(&self) -> io::Result<Vec<String>> {
@@ -163,15 +163,15 @@ impl Disk {
                 let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.folder)?;
                 Arriving { file, hash: Sha256::new(), bytes: 0, total_bytes, verifier }
             }
-            None => return Err(io::Error::other("the pieces before this one are not here")),
+            None => return Err(io::Error::other("snapshot chunk is out of order: earlier chunks are missing")),
         };
         it.bytes += data.len() as u64;
         if data.is_empty() || it.bytes > total_bytes {
-            return Err(io::Error::other("the snapshot has another size than was announced"));
+            return Err(io::Error::other("the snapshot's size differs from the announced size"));
         }
         // Check for every chunk, because other writers share this disk.
         if self.spare_bytes()? < i128::from(total_bytes - offset) {
-            let why = format!("its disk has no room for {total_bytes} bytes beside snapshots.keep_free_mib");
+            let why = format!("its disk has no room for {total_bytes} bytes in addition to snapshots.keep_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
         if let Some(verifier) = &mut it.verifier {

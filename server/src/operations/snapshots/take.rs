@@ -34,7 +34,7 @@ pub async fn hourly(server: Server) {
                 match begin(&server, &cluster, node).await {
                     // The state has changed, or this server is no longer the leader.
                     Ok(_) | Err(OperationError::Propose(_) | OperationError::NotAVoter(_)) => {}
-                    Err(err) => tracing::warn!(%cluster, err = %format!("{err:#}"), "no snapshot of etcd was begun"),
+                    Err(err) => tracing::warn!(%cluster, err = %format!("{err:#}"), "failed to start an etcd snapshot"),
                 }
             }
         }
@@ -57,7 +57,7 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
 /// # Errors
 /// Returns an error if this server has no keys, or the command is refused.
 pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
-    let private = SealingPrivateKey::generate().context("making the key of a snapshot")?;
+    let private = SealingPrivateKey::generate().context("generating the snapshot's key")?;
     let id = hex::encode(private.public().as_bytes());
     let secret = Secret::SnapshotKey(cluster, &id).seal(&server.keys()?.sealer, 1, private.to_bytes().as_slice())?;
     let key = SnapshotKey { id: id.clone(), secret };
@@ -88,7 +88,7 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
             return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.clone()));
         }
         let is_lost = state.snapshot_under_way(cluster, now_ms).is_none();
-        is_lost.then(|| Err("its control plane's agent went away, or took too long".to_owned()))
+        is_lost.then(|| Err("the control plane's agent disconnected or timed out".to_owned()))
     });
     let stored = stored.await?.map_err(|why| not_now(&why))?;
     let copied = until(server, cluster, |state, cluster, _| {

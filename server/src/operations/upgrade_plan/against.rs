@@ -20,7 +20,10 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     let mut all: Vec<String> = inputs.asked.releases.iter().flat_map(Release::faults).collect();
     if let Some(upgrade) = inputs.cluster.maintenance.running() {
         let name = &inputs.cluster.spec.name;
-        all.push(format!("an upgrade to {} runs; `muster cluster upgrade {name} --cancel` ends it", upgrade.to()));
+        all.push(format!(
+            "an upgrade to {} is in progress; `muster cluster upgrade {name} --cancel` cancels it",
+            upgrade.to()
+        ));
     } else if all.is_empty() {
         all.extend(inputs.asked.check(inputs.state).err().map(|refusal| refusal.to_string()));
     }
@@ -41,17 +44,17 @@ fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
         let (Some(was), Some(is)) = (Numbers::of(before), Numbers::of(version)) else { continue };
         if is < was || Some(is) < Numbers::of(&newest) || (is == was && at > 0) {
             let runs = if at == 0 { &newest } else { before };
-            all.push(format!("{version} does not come after {runs}, and Kubernetes is not downgraded"));
+            all.push(format!("{version} is not newer than {runs}, and Kubernetes cannot be downgraded"));
         } else if is.minor > was.minor + 1 {
             let next = was.minor + 1;
             all.push(format!(
-                "no minor version can be left out between {before} and {version}: add --via v1.{next}.PATCH"
+                "no minor version can be skipped between {before} and {version}: add --via v1.{next}.PATCH"
             ));
         }
         before = version;
     }
     if all.is_empty() && !inputs.nodes.is_empty() && inputs.nodes.iter().all(|node| node.runs_at_least(inputs.last())) {
-        all.push(format!("all machines run {before} already"));
+        all.push(format!("all machines already run {before}"));
     }
     all
 }
@@ -61,7 +64,7 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
         |is_meant: &dyn Fn(&Node) -> bool| listed(inputs.nodes.iter().filter(|it| is_meant(it)).map(|it| it.label()));
     let mut all = Vec::new();
     if inputs.control_planes().next().is_none() {
-        all.push("none of its control planes has Muster's agent: `muster node adopt` takes one in".to_owned());
+        all.push("none of its control planes has Muster's agent: add it with `muster node adopt`".to_owned());
     }
     let is_old = |node: &Node| node.attached.is_some() && !KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
     all.extend(named(&is_old).map(|names| format!("the agents of {names} are too old: install a newer one")));
@@ -72,7 +75,7 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     for node in inputs.control_planes() {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
         let why = match inputs.state.hindrance(node, JobKind::UpgradeControlPlane, false) {
-            Some(Hindrance::Down(name, why)) => format!("control plane {name} is down ({why}): mend or remove it"),
+            Some(Hindrance::Down(name, why)) => format!("control plane {name} is down ({why}): repair or remove it"),
             Some(Hindrance::Unable(name, why)) if inputs.control_planes().count() == 1 => {
                 format!("{name} can't begin: {why}")
             }
@@ -88,12 +91,11 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     let mut all = Vec::new();
     let foreign = listed(survey.control_planes.iter().filter(|name| !inputs.knows(name)).map(word));
     all.extend(
-        foreign
-            .map(|names| format!("control planes without Muster's agent: {names}; `muster node adopt` takes one in")),
+        foreign.map(|names| format!("control planes without Muster's agent: {names}; add it with `muster node adopt`")),
     );
     let not_ready = listed(survey.not_ready.iter().filter(|name| survey.control_planes.contains(name)).map(word));
     all.extend(
-        not_ready.map(|names| format!("kubeadm upgrades nothing while a control plane's Node is not Ready: {names}")),
+        not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
     );
     let (Some(first), Some(last)) = (inputs.asked.releases.first(), inputs.asked.releases.last()) else { return all };
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
@@ -108,7 +110,10 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
         let minors = Numbers::of(&kubelets.version).zip(Numbers::of(version));
         if minors.is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor) {
             let (own, names) = (word(&kubelets.version), listed(kubelets.nodes.iter().map(word)).unwrap_or_default());
-            all.push(format!("{version} refuses kubelets of {own}: upgrade these {} first ({names})", kubelets.count));
+            all.push(format!(
+                "{version} does not support kubelets at {own}: upgrade these {} first ({names})",
+                kubelets.count
+            ));
         }
     }
     all

@@ -18,19 +18,21 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     all.extend(inputs.survey.iter().flat_map(|survey| of_survey(inputs, survey)));
     all.extend(of_machines(inputs));
     if cluster.spec.has_external_etcd() {
-        all.push("etcd is external: it is neither upgraded nor looked at, and no snapshot is taken".to_owned());
+        all.push("etcd is external: it is neither upgraded nor checked, and no snapshot is taken".to_owned());
     } else if asked.no_snapshot {
-        all.push("no snapshot of etcd is taken, and without one there is no way back".to_owned());
+        all.push("no etcd snapshot is taken, so the upgrade cannot be rolled back".to_owned());
     }
     for (version, untried) in
         asked.releases.iter().filter_map(|it| KubernetesVersion::parse_supported(&it.version).ok())
     {
         all.extend(untried.map(|warning| warning.to_string()));
         let misfit = misfit(cluster, &version);
-        all.extend(
-            misfit
-                .map(|why| format!("new machines with {version} are held back until the cluster file fits it: {why}")),
-        );
+        all.extend(misfit.map(|why| {
+            format!(
+                "new machines with {version} are held back until the cluster file is valid for that version: \
+                     {why}"
+            )
+        }));
     }
     if cluster.maintenance.paused {
         all.push(format!("maintenance is paused: nothing begins before `muster cluster resume {}`", cluster.spec.name));
@@ -38,7 +40,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     if !asked.any_hour && !cluster.spec.maintenance.is_empty() {
         let now = if cluster.spec.is_in_hours(inputs.now_ms) { "" } else { ", which is not now" };
         let hours = cluster.spec.maintenance.join(", ");
-        all.push(format!("machines are stopped only at {hours}{now}; --now does not keep to that"));
+        all.push(format!("machines are stopped only at {hours}{now}; --now ignores the maintenance window"));
     }
     all
 }
@@ -56,7 +58,7 @@ fn api_away(inputs: &Inputs<'_>) -> Option<String> {
     // Each release restarts a control plane twice: for its static Pods, and for its kubelet, which
     // restarts them.
     let times = planes * (2 * releases.len() + usize::from(has_step));
-    Some(format!("{why} the API is away {times} times, for 10 to 60 s each; Pods go on running"))
+    Some(format!("{why} the API is unavailable {times} times, for 10 to 60 s each; Pods keep running"))
 }
 
 fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
@@ -67,8 +69,9 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
         if Numbers::of(&format!("{}.0", api.removed_in)).is_some_and(|gone| gone.minor <= last) {
             let name = api.api.split(' ').take(2).map(claim::word).collect::<Vec<_>>().join(" ");
             let by = listed(api.clients.iter().map(word));
-            let by =
-                by.map_or("the API server's audit log says by whom".to_owned(), |names| format!("written by {names}"));
+            let by = by.map_or("see the API server's audit log for the clients".to_owned(), |names| {
+                format!("written by {names}")
+            });
             all.push(format!(
                 "{} no longer serves {name}, which had {} requests; {by}",
                 word(&api.removed_in),
@@ -78,16 +81,18 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     }
     if survey.unread_api_servers > 0 {
         let unread = survey.unread_api_servers;
-        all.push(format!("{unread} of the API servers gave no metrics: clients of APIs that go may be missing here"));
+        all.push(format!(
+            "{unread} of the API servers returned no metrics: some uses of removed APIs may not be listed"
+        ));
     }
     all.extend(survey.webhooks.iter().map(|hook| match hook.node.as_str() {
         "" => format!("webhook {} refuses requests now: no Pod serves it", word(&hook.name)),
         node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
     }));
     let budgets = listed(survey.budgets.iter().map(word));
-    all.extend(
-        budgets.map(|names| format!("these budgets allow no eviction now, and their machines will wait: {names}")),
-    );
+    all.extend(budgets.map(|names| {
+        format!("these PodDisruptionBudgets allow no eviction now, and their machines will wait: {names}")
+    }));
     let foreign = listed(survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.knows(name)).map(word));
     all.extend(foreign.map(|names| format!("Nodes without Muster's agent keep their kubelets, such as {names}")));
     all
@@ -97,9 +102,9 @@ fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
     let workers = || inputs.nodes.iter().copied().filter(|node| !node.is_control_plane());
     let mut all = Vec::new();
     let away = listed(workers().filter(|node| node.attached.is_none() || node.locked.is_some()).map(Node::label));
-    all.extend(
-        away.map(|names| format!("it will wait for {names}, away or locked now; `muster node skip` leaves one out")),
-    );
+    all.extend(away.map(|names| {
+        format!("the upgrade will wait for {names}, currently disconnected or locked; `muster node skip` skips a node")
+    }));
     let diskless = listed(workers().filter(|node| node.facts.ephemeral_state).map(Node::label));
     all.extend(diskless.map(|names| {
         format!("machines without a disk are rebooted, and must then boot an image with the last version: {names}")
@@ -111,7 +116,7 @@ fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
         let budget = pool.budget(count(inputs.of_pool(pool).count()));
         if down >= budget {
             all.push(format!(
-                "pool {} has {down} down, and maxUnavailable is {budget}: its others will wait",
+                "pool {} has {down} down, and maxUnavailable is {budget}: its other nodes will wait",
                 pool.name
             ));
         }

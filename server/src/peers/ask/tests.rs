@@ -145,7 +145,7 @@ fn corrupt_snapshot_chunk_is_rejected() {
         ((offset, done, sha256), vec![data.clone()]),
     ] {
         let refused = parse_piece(said, attachments).unwrap_err().to_string();
-        assert_eq!(refused, "a piece of a snapshot of a peer's message is damaged: its checksum does not fit");
+        assert_eq!(refused, "the snapshot chunk of a peer's message is corrupt: checksum mismatch");
     }
 }
 

@@ -26,7 +26,7 @@ const AUDIT_WITHIN: Duration = Duration::from_secs(5);
 
 /// All these methods fail with [`TransportError`] if there is no response. An inner error comes
 /// from the other server.
-#[expect(clippy::missing_errors_doc, reason = "said once for all")]
+#[expect(clippy::missing_errors_doc, reason = "documented once on the impl block")]
 impl Client {
     /// Announces this server's start. The response indicates whether it may take part in Raft, and
     /// if so, lists the addresses of other members.

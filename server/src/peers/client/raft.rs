@@ -38,7 +38,7 @@ impl<M: Machine> Transport<M> for Client {
         let (ask, entries) = ask::render_append::<M>(&rpc);
         let appended = self.ask((to, peer, within), &ask, entries).await?;
         if matches!(&appended, AppendEntriesResponse::PartialSuccess(upto) if *upto > last) {
-            return Err(TransportError::Refused("it says that it holds more than it was sent".to_owned()));
+            return Err(TransportError::Refused("it acknowledged more entries than were sent".to_owned()));
         }
         let appended = believe_appended(Ok(appended), || self.is_to_voter((to, peer), PeerCall::Append))?;
         let memory = &self.inner.memory;
@@ -166,7 +166,10 @@ mod tests {
         // The response of releases without pre-vote.
         let unknown = Status::invalid_argument("the question of a peer's message is not one this program knows");
         assert_eq!(grant_if_unknown(refusal(&unknown)), Ok(PreVote::Granted));
-        assert!(grant_if_unknown(refusal(&Status::permission_denied("server 2 does not vote in this group"))).is_err());
+        assert!(
+            grant_if_unknown(refusal(&Status::permission_denied("server 2 is not a voter in this Raft group")))
+                .is_err()
+        );
         assert!(grant_if_unknown(TransportError::TimedOut).is_err());
     }
 }

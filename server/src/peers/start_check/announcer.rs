@@ -180,8 +180,8 @@ impl<M: Machine> Announcer<M> {
             })
             .collect();
         tracing::warn!(
-            "this server waits for the word of one other voter: {}. Are they up? If all have moved, write down where one is now in \
-             server.peer_addresses of this server's settings, and restart it",
+            "waiting for another voter to accept this server's start: {}. Are they up? If all have moved, add the \
+             new address of one to server.peer_addresses in this server's settings, and restart it",
             others.join(", ")
         );
     }
@@ -231,13 +231,13 @@ impl<M: Machine> Context<M> {
                 }
                 Ok((StartAnswer::Refused(refused), _)) if self.must_obey(id, &place) => return Err(refused.into()),
                 Ok((StartAnswer::Refused(refused), _)) => {
-                    let why = format!("it does not vote, and does not want this server to take part: {refused}");
+                    let why = format!("a non-voter rejected this server's start: {refused}");
                     let before = self.failures.lock().insert(id, why.clone());
                     if before.as_ref() != Some(&why) {
                         tracing::warn!(
                             server = id,
                             why,
-                            "this server takes part all the same if another voter accepts it"
+                            "ignoring a learner's rejection; this server starts if another voter accepts it"
                         );
                     }
                 }
@@ -279,7 +279,9 @@ impl<M: Machine> Context<M> {
             match self.client.identify(&place).await {
                 Ok(id) if id == self.id => return,
                 Ok(id) => return self.client.addresses().hint(id, place),
-                Err(why) => tracing::debug!(at = place.address, why, "no server of this fleet answers there"),
+                Err(why) => {
+                    tracing::debug!(at = place.address, why, "no server of this fleet responds at this address")
+                }
             }
             sleep(PAUSE).await;
         }

@@ -93,12 +93,16 @@ fn copied_data_directory_is_detected_by_generation() {
     let stale = |generation, known| StartAnswer::Refused(Refused::StaleGeneration { generation, known });
     let known = ServerInfo { generation: 5, ..MEMBER };
     assert_eq!(memory.judged(2, &of(4, 1, true), known), stale(4, 5));
-    assert_eq!(memory.judged(2, &of(5, 1, true), known), stale(5, 5), "it can't have told of this start");
+    assert_eq!(memory.judged(2, &of(5, 1, true), known), stale(5, 5), "a fresh start cannot be in the state yet");
     assert_eq!(memory.judged(2, &of(6, 1, true), known), StartAnswer::Accepted);
     assert_eq!(memory.judged(2, &of(6, 1, true), known), StartAnswer::Accepted, "the same start, asked again");
     assert_eq!(memory.judged(2, &of(6, 2, true), known), stale(6, 6), "another start with the same number");
     let told = ServerInfo { generation: 6, ..MEMBER };
-    assert_eq!(memory.judged(2, &of(6, 1, false), told), StartAnswer::Accepted, "it has told of this start");
+    assert_eq!(
+        memory.judged(2, &of(6, 1, false), told),
+        StartAnswer::Accepted,
+        "this start is already recorded in the state"
+    );
     assert_eq!(memory.judged(2, &of(5, 1, false), MEMBER), stale(5, 6), "known from memory alone");
 }
 
@@ -121,6 +125,6 @@ fn replaced_process_is_ignored() {
         StartAnswer::Accepted
     );
     assert!(!memory.hears(2, first) && memory.hears(2, copy));
-    assert!(!memory.hears(2, Start { number: 3, ..copy }), "two of one count");
+    assert!(!memory.hears(2, Start { number: 3, ..copy }), "two starts with the same generation");
     assert!(memory.hears(3, first), "another server");
 }

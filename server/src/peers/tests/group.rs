@@ -314,7 +314,7 @@ pub(super) async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) ->
             }
         }
     };
-    tokio::time::timeout(LONG, looking).await.unwrap_or_else(|_| panic!("it never came: {what}"))
+    tokio::time::timeout(LONG, looking).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
 /// Copies a data directory recursively.

@@ -112,7 +112,7 @@ async fn voter_certificate_for_unknown_id_cannot_depose_leader() {
     let mut client = raw(&fleet.pki, &LeafTerms::voter("99", vec![]), &fleet, fleet.peer(1)).await;
     let heartbeat = entries(envelope(99, 1), Vote::new_committed(term + 9, 99), Vec::new());
     let refused = client.ask(heartbeat).await.map(drop).unwrap_err();
-    assert!(refused.message().contains("does not belong to this group"), "{refused}");
+    assert!(refused.message().contains("is not a member of this Raft group"), "{refused}");
     assert!(founder.leads() && founder.consensus.status().term == term);
     founder.stop().await;
 }
@@ -123,8 +123,12 @@ async fn envelope_with_wrong_sender_recipient_or_fleet_is_rejected() {
     let founder = alone(&mut fleet).await;
     let other_fleet = envelope(2, 1).map(|envelope| Envelope { fleet: "restored".to_owned(), ..envelope });
     for (envelope, code, words) in [
-        (envelope(3, 1), Code::PermissionDenied, "the certificate is server 2's, the message says it is from server 3"),
-        (envelope(2, 7), Code::FailedPrecondition, "the message is for server 7, this is server 1"),
+        (
+            envelope(3, 1),
+            Code::PermissionDenied,
+            "the certificate is for server 2, but the message claims to be from server 3",
+        ),
+        (envelope(2, 7), Code::FailedPrecondition, "the message is for server 7, but this is server 1"),
         (other_fleet, Code::PermissionDenied, "the message is for another fleet"),
         (None, Code::InvalidArgument, "the message has no envelope"),
     ] {
@@ -140,7 +144,10 @@ async fn non_member_is_rejected() {
     let founder = alone(&mut fleet).await;
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
     let refused = client.ask(question(envelope(2, 1), RaftAsk::ReadIndex, Vec::new())).await.map(drop).unwrap_err();
-    assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, "server 2 does not belong to this group"));
+    assert_eq!(
+        (refused.code(), refused.message()),
+        (Code::PermissionDenied, "server 2 is not a member of this Raft group")
+    );
     founder.stop().await;
 }
 
@@ -152,7 +159,7 @@ async fn removed_server_is_rejected() {
     let ask = || Transport::<TestMachine>::vote(&third.client, 1, &leader.peer, asked.clone(), LONG);
     assert!(ask().await.is_ok(), "a member is heard");
     leader.consensus.remove(3).await.unwrap();
-    let refused = TransportError::Refused("server 3 does not belong to this group".to_owned());
+    let refused = TransportError::Refused("server 3 is not a member of this Raft group".to_owned());
     assert_eq!(ask().await.map(drop), Err(refused));
     for member in [leader, second, third] {
         member.stop().await;
@@ -193,7 +200,7 @@ async fn corrupt_snapshot_chunk_is_rejected() {
     let attachments = vec![Vec::new(), b"not what was sent".to_vec()];
     let refused = client.ask(question(envelope(2, 1), piece, attachments)).await.map(drop).unwrap_err();
     assert_eq!(refused.code(), Code::DataLoss);
-    assert!(refused.message().contains("is damaged: its checksum does not fit"), "{refused}");
+    assert!(refused.message().contains("is corrupt: checksum mismatch"), "{refused}");
     founder.stop().await;
 }
 
@@ -206,7 +213,7 @@ async fn learner_forwards_only_commands_about_itself() {
     learner.consensus.wait_ready(LONG).await.unwrap();
     assert_eq!(learner.write("learner 2 has started").await, 1);
     let refused = learner.consensus.propose(Write::new("operator's word"), LONG).await;
-    assert_eq!(refused, Err(ProposeError::Malformed), "at once, and not when its time is up");
+    assert_eq!(refused, Err(ProposeError::Malformed), "rejected immediately, without a timeout");
     assert_eq!(founder.texts(), ["learner 2 has started"]);
     learner.stop().await;
     founder.stop().await;
@@ -223,7 +230,7 @@ async fn forwarded_command_of_newer_state_version_is_rejected() {
         second.client.forward(1, &leader.peer, proposal, LONG)
     };
     let Err(TransportError::Unreachable(why)) = forwarded(NEWER).await else { panic!("it was taken") };
-    assert!(why.starts_with("this needs version 2 of the state") && why.contains("until the upgrade"), "{why}");
+    assert!(why.starts_with("this requires state version 2") && why.contains("until the upgrade"), "{why}");
     assert!(forwarded("known, too").await.unwrap().is_ok());
     assert_eq!(leader.texts(), ["known", "known, too"]);
     for member in [leader, second, third] {
@@ -239,11 +246,11 @@ async fn client_needs_raft_access_and_credentials_to_send() {
     let client = crate::peers::Client::new(access.clone(), crate::peers::start_check::Memory::default());
     let ask = || Transport::<TestMachine>::campaign(&client, 1, &founder.peer, LONG);
     let words = |why: &str| Err(TransportError::Unreachable(why.to_owned()));
-    assert_eq!(ask().await, words("it has not answered the announcement of the server that calls it"));
+    assert_eq!(ask().await, words("it has not yet answered the caller's start announcement"));
     assert!(access.allow(&std::collections::BTreeSet::new()));
     assert_eq!(ask().await, words("this server has no certificate yet"));
     client.present(fleet.credentials(1));
-    assert_eq!(ask().await, Err(TransportError::Refused("a server does not call itself".to_owned())));
+    assert_eq!(ask().await, Err(TransportError::Refused("a server cannot send requests to itself".to_owned())));
     founder.stop().await;
 }
 
@@ -254,7 +261,7 @@ async fn only_members_may_read_etcd_snapshots() {
     let [leader, second, third] = fleet.three().await;
     let ask = SnapshotAsk::Read { id: "a".into(), offset: 0 };
     assert_eq!(third.client.read_snapshot(1, &leader.peer, ask.clone(), LONG).await, Ok(Err(SignError::Moved)));
-    let refused = TransportError::Refused("server 9 is no member of this fleet's group".to_owned());
+    let refused = TransportError::Refused("server 9 is not a member of this fleet's Raft group".to_owned());
     assert_eq!(fleet.client(9).read_snapshot(1, &leader.peer, ask, LONG).await, Err(refused));
     for member in [leader, second, third] {
         member.stop().await;

@@ -13,7 +13,7 @@ async fn three_servers_elect_replicate_and_forward() {
     assert!(members[0].leads());
     for (member, expected) in members.iter().zip(1..) {
         assert_eq!(member.write(format!("by {}", member.id)).await, expected, "followers hand it to the leader");
-        assert_eq!(member.texts().len() as u64, expected, "who has a reply reads what it wrote");
+        assert_eq!(member.texts().len() as u64, expected, "a caller reads its own write");
     }
     let expected = ["by 1", "by 2", "by 3"];
     for member in &members {

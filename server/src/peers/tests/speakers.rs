@@ -46,10 +46,10 @@ async fn learner_cannot_send_votes_entries_or_snapshots() {
     let learner = fleet.start(2).await;
     founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     let term = founder.consensus.status().term;
-    assert_refused(answers(&fleet, &server(2), Some(2)).await, "server 2 does not vote in this group");
+    assert_refused(answers(&fleet, &server(2), Some(2)).await, "server 2 is not a voter in this Raft group");
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
     let refused = client.ask(question(envelope(2, 1), RaftAsk::PreVote { last: None }, Vec::new())).await.unwrap_err();
-    assert_eq!(refused.message(), "server 2 does not vote in this group");
+    assert_eq!(refused.message(), "server 2 is not a voter in this Raft group");
     assert!(founder.leads() && founder.consensus.status().term == term);
     founder.write("it still leads").await;
     learner.stop().await;
@@ -64,7 +64,7 @@ async fn voter_cannot_send_vote_of_another_server() {
     let term = members[0].consensus.status().term;
     let voter = LeafTerms::voter("2", vec![]);
     for named in [Some(1), Some(3), None] {
-        assert_refused(answers(&fleet, &voter, named).await, "server 2 speaks for another server");
+        assert_refused(answers(&fleet, &voter, named).await, "server 2 sent a message with another server's vote");
     }
     assert_eq!(members[0].consensus.status().term, term);
     for member in members {
@@ -121,7 +121,7 @@ async fn learner_cannot_stop_leader_when_other_voters_exist() {
     let leader = &members[0].client;
     leader.until_over(|| false).await;
     let heeded = tokio::time::timeout(Duration::ZERO, leader.until_over(|| true)).await;
-    assert!(heeded.is_err(), "it has heard the learner, and goes on");
+    assert!(heeded.is_err(), "the learner's report is ignored while other voters exist");
     assert!(members[0].consensus.peer().others_vote());
     for member in members {
         member.stop().await;
@@ -155,7 +155,10 @@ async fn removed_server_is_not_asked_to_accept_start() {
         assert_eq!(refused.code(), Code::Unavailable);
     }
     let asked = third.access.unconfirmed();
-    assert!(!asked.contains(&4) && asked.contains(&5), "one that is newer than its log is: {asked:?}");
+    assert!(
+        !asked.contains(&4) && asked.contains(&5),
+        "only the server that is newer than its log is asked: {asked:?}"
+    );
     for member in [first, second, third] {
         member.stop().await;
     }

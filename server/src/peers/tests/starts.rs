@@ -202,7 +202,7 @@ async fn moved_server_is_reached_before_log_has_new_address() {
     announcer.until_accepted().await.unwrap();
     leader.write("to where it is").await;
     until("the note", || (third.texts().len() == 1).then_some(())).await;
-    assert_ne!(leader.consensus.status().members[&3].peer, third.peer, "nobody told the log");
+    assert_ne!(leader.consensus.status().members[&3].peer, third.peer, "the log still has the old address");
     for member in [leader, second, third] {
         member.stop().await;
     }

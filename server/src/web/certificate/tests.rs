@@ -56,7 +56,7 @@ async fn renewed_certificate_is_reloaded_and_mismatched_key_is_rejected() {
     let mut files = Files { folder: tempfile::tempdir().unwrap(), roots: RootCertStore::empty() };
     let read = |files: &Files| WebCertificate::read("discovery", (files.path("crt"), files.path("key")));
     let missing = format!("{:#}", read(&files).unwrap_err());
-    assert!(missing.contains("can't be read"), "{missing}");
+    assert!(missing.contains("failed to read"), "{missing}");
     files.renew();
     let first = files.roots.clone();
     let certificate = Arc::new(read(&files).unwrap());
@@ -68,12 +68,12 @@ async fn renewed_certificate_is_reloaded_and_mismatched_key_is_rejected() {
     let new_key = std::fs::read(files.path("key")).unwrap();
     std::fs::write(files.path("key"), old_key).unwrap();
     let half = format!("{:#}", certificate.look().unwrap_err());
-    assert!(half.contains("is not the key of"), "{half}");
+    assert!(half.contains("does not match the certificate"), "{half}");
     assert!(is_trusted(&certificate, &first).await && !is_trusted(&certificate, &files.roots).await);
     std::fs::write(files.path("key"), new_key).unwrap();
     assert!(certificate.look().unwrap());
     assert!(is_trusted(&certificate, &files.roots).await && !is_trusted(&certificate, &first).await);
 
     std::fs::write(files.path("crt"), "no certificate").unwrap();
-    assert!(format!("{:#}", certificate.look().unwrap_err()).contains("holds no certificate"));
+    assert!(format!("{:#}", certificate.look().unwrap_err()).contains("contains no PEM certificate"));
 }

@@ -85,7 +85,7 @@ async fn readyz_can_exclude_quorum_check() {
     let listed = "[+]main-loop ok\n[+]seal ok\nreadyz check passed\n".to_owned();
     assert_eq!(get(running.address, "/readyz?verbose&exclude=majority").await, (200, listed));
     running.reporter.report(checks(Some("no key")));
-    assert_eq!(get(running.address, "/readyz?exclude=majority").await.0, 503, "the others count");
+    assert_eq!(get(running.address, "/readyz?exclude=majority").await.0, 503, "other checks still apply");
 }
 
 #[tokio::test]

@@ -29,13 +29,10 @@ impl AddOperator {
         check_operator_name(&name).map_err(|problem| Refusal::invalid("name", problem))?;
         match server {
             Some(server) if name != operator_of_host(server) => {
-                return Err(Refusal::invalid("name", "is not that of this server's host"));
+                return Err(Refusal::invalid("name", "does not match the user name of this server's host"));
             }
             None if name.starts_with(OF_HOSTS) => {
-                return Err(Refusal::invalid(
-                    "name",
-                    "names beginning with server- are those of the servers' own hosts",
-                ));
+                return Err(Refusal::invalid("name", "the prefix server- is reserved for server hosts"));
             }
             _ => {}
         }
@@ -43,7 +40,7 @@ impl AddOperator {
             return Ok(());
         }
         if let Some((other, _)) = state.operators.iter().find(|(_, operator)| operator.key == key) {
-            return Err(Refusal::invalid("key", format!("is or was the key of operator {other}; make another one")));
+            return Err(Refusal::invalid("key", format!("is or was used by user {other}; generate a new key")));
         }
         let is_taken = state.operators.get(&name).is_some_and(|operator| operator.revoked_ms.is_none());
         if is_taken && server.is_none() {
@@ -52,7 +49,7 @@ impl AddOperator {
         if state.operators.len() >= limits::OPERATORS_MAX && !state.operators.contains_key(&name) {
             return Err(Refusal::full("operators", limits::OPERATORS_MAX));
         }
-        let text = format!("operator {name} may command the fleet ({role:?}) with key {key}");
+        let text = format!("user {name} was added with role {role:?} and key {key}");
         // Keep the user's `made` record across key changes: a server host's user gets a new key at
         // each boot.
         let made = state.operators.remove(&name).map(|before| before.made).unwrap_or_default();

@@ -22,7 +22,7 @@ impl AdoptNode {
         node.check_unlocked()?;
         let wrong = |problem: &str| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && node.is_proven()) else {
-            return wrong("only a machine that was let in as a control plane can be adopted");
+            return wrong("only a machine that was approved as a control plane can be adopted");
         };
         let cluster = state.cluster(&place.cluster)?;
         if !cluster.initialised && !cluster.is_paused_for(PauseReason::MayExist) {
@@ -32,10 +32,10 @@ impl AdoptNode {
             return wrong("another node holds the init permit: wait for its result, or run `muster permit free`");
         }
         if !node.steps.is_empty() {
-            return wrong("it has joined, or is joining");
+            return wrong("it has already joined or is joining");
         }
         if node.preflight.is_none() {
-            return wrong("its agent has not attached yet");
+            return wrong("its agent has not connected yet");
         }
         check_known(node, JobKind::Adopt)?;
         let (cluster, token) = (place.cluster.clone(), node.bootstrap_token.clone());
@@ -46,7 +46,7 @@ impl AdoptNode {
         // Treat preflight as passed: its fatal findings are caused by the running control plane
         // itself.
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
-        let text = format!("attempt {} starts: its control plane is adopted as it runs", node.attempt);
+        let text = format!("attempt {} started: adopting the running control plane", node.attempt);
         state.node_event(false, Reason::Instructed, text, &self.node);
         state.touch(&self.node);
         state.refresh_cluster(&cluster);

@@ -94,32 +94,33 @@ pub(super) fn enter(state: &mut State, id: &ClusterId, stage: Stage) {
         Stage::Check => {
             upgrade.run = next_event;
             upgrade.old_members.clear();
-            "the members of etcd are asked for their versions".to_owned()
+            "checking the versions of the etcd members".to_owned()
         }
         Stage::Fetch => {
             if let Some(EtcdVerdict::Old(members)) = verdict {
                 upgrade.old_members = members;
             }
-            "all machines get programs and images".to_owned()
+            "downloading binaries and images on all machines".to_owned()
         }
         Stage::Snapshot => {
             upgrade.survey_from_ms = upgrade.survey_from_ms.max(now_ms.saturating_sub(SURVEY_AGE_MAX_MS));
-            "all machines have programs and images".to_owned()
+            "all machines have the binaries and images".to_owned()
         }
         Stage::Etcd => {
             let back = match snapshot {
                 _ if newest >= Numbers::of(upgrade.version()) => {
-                    "a control plane runs it already, so only a snapshot from before that is the way back".to_owned()
+                    "a control plane already runs this version, so a rollback needs an earlier etcd snapshot".to_owned()
                 }
-                Some((number, _)) => format!("snapshot {number} is the way back"),
+                Some((number, _)) => format!("etcd snapshot {number} is the rollback point"),
                 None => "no snapshot was taken".to_owned(),
             };
-            let step = (!upgrade.old_members.is_empty()).then(|| format!("; etcd goes to {ETCD_STEP_TAG} first"));
+            let step =
+                (!upgrade.old_members.is_empty()).then(|| format!("; etcd is upgraded to {ETCD_STEP_TAG} first"));
             back + &step.unwrap_or_default()
         }
-        Stage::ControlPlanes => "the control planes are upgraded, one at a time".to_owned(),
-        Stage::Settings => "all API servers run it; what kubeadm has undone is set again".to_owned(),
-        Stage::Kubelets => "the machines are drained, and get their kubelets".to_owned(),
+        Stage::ControlPlanes => "upgrading the control planes, one at a time".to_owned(),
+        Stage::Settings => "all API servers are upgraded; restoring settings that kubeadm reverted".to_owned(),
+        Stage::Kubelets => "draining the machines and upgrading their kubelets".to_owned(),
     };
     let version = upgrade.version().to_owned();
     let text = format!("{version}: {what}");
@@ -140,9 +141,9 @@ fn end_version(state: &mut State, id: &ClusterId) {
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
-    let done = format!("the upgrade from {} to {} is done after {seconds} s", upgrade.from, upgrade.to());
+    let done = format!("the upgrade from {} to {} completed in {seconds} s", upgrade.from, upgrade.to());
     let skipped = state.nodes_of(id).filter(|node| node.maintenance.skipped_in == number).count();
-    let text = if skipped == 0 { done } else { format!("{done}; machines that were skipped: {skipped}") };
+    let text = if skipped == 0 { done } else { format!("{done}; skipped machines: {skipped}") };
     state.event(skipped > 0, Reason::ClusterUpgradeEnded, text, Some(id.clone()), None);
 }
 
@@ -193,8 +194,9 @@ fn begin(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) 
     let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
     let (force, now) = asked.map_or((false, false), |asked| (asked.force, asked.now));
     own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
-    let required = if purpose == Purpose::Reboot && asked.is_none() { ", which it says it needs" } else { "" };
-    let text = format!("it is cordoned and drained: {}{required}", why(cluster, purpose));
+    let required =
+        if purpose == Purpose::Reboot && asked.is_none() { ", which the machine reports as required" } else { "" };
+    let text = format!("cordoning and draining the node: {}{required}", why(cluster, purpose));
     state.node_event(false, Reason::MaintenanceBegun, text, id);
     state.touch(id);
 }

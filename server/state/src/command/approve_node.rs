@@ -50,7 +50,7 @@ impl ApproveNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if self.replace && self.beside {
-            return Err(Refusal::invalid("beside", "and replace exclude each other"));
+            return Err(Refusal::invalid("beside", "cannot be combined with replace"));
         }
         let (suggested, is_there) = (self.check_seen(node)?.cloned(), node.probed_ms.is_none());
         if let Some(was) = self.undone(state, node)?.cloned() {
@@ -98,7 +98,7 @@ impl ApproveNode {
     fn check_role(&self, of_control_plane: bool) -> Result<(), Refusal> {
         let why = match (self.workers_only, of_control_plane, self.force) {
             (true, true, _) => "a control plane holds the keys of its cluster",
-            (true, false, true) => "--force removes a node that works",
+            (true, false, true) => "--force removes a working node",
             (true, false, false) | (false, ..) => return Ok(()),
         };
         Err(Refusal::NeedsAdministrator(why.into()))
@@ -112,22 +112,24 @@ impl ApproveNode {
         let why = match (replaced.iter().find(|node| node.attached.is_some()), replaced.as_slice()) {
             _ if self.force => return Ok(()),
             (Some(node), _) if node.probed_ms.is_some() => {
-                format!("{} is being asked whether it is still there: try again in a few seconds", node.label())
+                format!("{} is being probed: try again in a few seconds", node.label())
             }
             (Some(node), _) => format!(
-                "{} is attached, so this is another machine: let it in with --beside, under another name. A machine that has \
-                 lost power counts as attached for half a minute. To throw a working node out takes --force",
+                "{} is connected, so this is another machine: approve it with --beside, under another name. A \
+                 machine that lost power counts as connected for 30 seconds. Replacing a working node requires \
+                 --force",
                 node.label()
             ),
             (None, [first, second, ..]) => format!(
-                "this would remove {} nodes, {} and {} among them, by marks or name: that takes --force",
+                "this would remove {} nodes with the same hardware or name, including {} and {}: that requires \
+                 --force",
                 replaced.len(),
                 first.label(),
                 second.label()
             ),
             (None, [node]) if state.is_ready_in_cluster(node) => format!(
-                "the Node of {} is Ready in its cluster. If its machine has lost power, that ends within about a minute. \
-                 To throw a working node out takes --force",
+                "the Node of {} is Ready in its cluster. If its machine lost power, it becomes NotReady within \
+                 about a minute. Replacing a working node requires --force",
                 node.label()
             ),
             (None, _) => return Ok(()),
@@ -140,7 +142,8 @@ impl ApproveNode {
     /// the cluster's data.
     fn undone<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
-            let problem = "is for a machine that had joined, was removed, and still has its keys, while its pool and name are free";
+            let problem = "requires a removed machine that had joined and still has its keys, and whose pool and name are \
+                 available";
             return if self.undo { Err(Refusal::invalid("undo", problem)) } else { Ok(None) };
         };
         if !self.undo && (self.force || !state.is_only_control_plane(was)) {
@@ -151,10 +154,12 @@ impl ApproveNode {
             || self.name.as_ref().is_some_and(|name| *name != place.name);
         match (is_elsewhere, self.undo) {
             (false, _) => Ok(Some(was)),
-            (true, true) => Err(Refusal::invalid("undo", "puts it where it was: leave out cluster, pool and name")),
+            (true, true) => {
+                Err(Refusal::invalid("undo", "restores the previous placement: omit cluster, pool and name"))
+            }
             (true, false) => Err(Refusal::NeedsForce(format!(
-                "this machine was {}, the only control plane of its cluster, and holds its data: --undo lets it in as that. \
-                 Another place takes --force",
+                "this machine was {}, the only control plane of its cluster, and holds its data: --undo restores \
+                 it as that node. A different placement requires --force",
                 place.name
             ))),
         }
@@ -167,15 +172,19 @@ impl ApproveNode {
             return Err(Refusal::SeenDiffers { what: "the key fingerprint".into() });
         }
         if node.facts_revision != self.facts_revision {
-            return Err(Refusal::SeenDiffers { what: "what the machine claims".into() });
+            return Err(Refusal::SeenDiffers { what: "the machine's facts".into() });
         }
         node.check_unlocked()?;
         let Standing::Pending { suggested, .. } = &node.standing else {
             let problem = match &node.standing {
                 Standing::Denied(_) => {
-                    format!("it was denied; `muster node remove {}` forgets that, and its machine asks again", node.id)
+                    format!(
+                        "it was denied; `muster node remove {}` clears the denial, so that the machine can enrol \
+                         again",
+                        node.id
+                    )
                 }
-                Standing::Pending { .. } | Standing::Admitted(_) => "it has been approved already".into(),
+                Standing::Pending { .. } | Standing::Admitted(_) => "it is already approved".into(),
             };
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         };
@@ -187,7 +196,7 @@ impl ApproveNode {
     fn place(&self, state: &State, suggested: Option<Suggestion>) -> Result<Placement, Refusal> {
         let cluster = self.cluster.clone().or_else(|| suggested.as_ref().map(|to| to.cluster.clone()));
         let Some(cluster) = cluster.or_else(|| only_cluster(state)) else {
-            return Err(Refusal::invalid("cluster", "is needed: the fleet has none or several"));
+            return Err(Refusal::invalid("cluster", "is required unless the fleet has exactly one cluster"));
         };
         let spec = &state.cluster(&cluster)?.spec;
         let suggested = suggested.filter(|to| to.cluster == cluster);
@@ -200,7 +209,7 @@ impl ApproveNode {
         let pool = self.pool.clone().or_else(|| listed.clone());
         let pool = pool.or_else(|| suggested.as_ref().map(|to| to.pool.clone())).or_else(only);
         let Some(pool) = pool else {
-            return Err(Refusal::invalid("pool", "is needed: the cluster has none or several"));
+            return Err(Refusal::invalid("pool", "is required unless the cluster has exactly one pool"));
         };
         let Some(role) = spec.pool(&pool).map(|pool| pool.role) else { return Err(Refusal::not_found("pool", pool)) };
         if let Some(its) = listed.filter(|its| *its != pool) {
@@ -223,8 +232,10 @@ impl ApproveNode {
         let mut replaced: Vec<NodeId> = Vec::new();
         for (what, other) in state.twins(&node.facts).into_iter().filter(|_| !self.beside) {
             if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
-                let problem =
-                    format!("it shows the same {what} as {}, which answers: let it in with --beside", other.label());
+                let problem = format!(
+                    "it has the same {what} as {}, which is connected: approve it with --beside",
+                    other.label()
+                );
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
             }
             if !self.replace {
@@ -266,13 +277,14 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
         )
     } else if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
         format!(
-            "{label} may hold an etcd member, which no other machine can go on with: look as docs/machines.md says, then `muster node remove {label}`, \
-             and approve this machine"
+            "{label} may have an etcd member, which another machine cannot take over: check as described in \
+             docs/machines.md, run `muster node remove {label}`, then approve this machine"
         )
     } else if let Some(member) = state.member_of(node) {
         let (name, id) = (&cluster.spec.name, &member.member.id);
         format!(
-            "etcd still lists {} of {label}; once it is sure that it does not run any more: `muster etcd remove {name} {id}`",
+            "etcd still lists {} of {label}; once you are sure that it has stopped, run `muster etcd remove {name} \
+             {id}`",
             member.describe()
         )
     } else {

@@ -29,7 +29,7 @@ impl ApproveServer {
             ServerStanding::Pending => {}
         }
         state.set_standing(self.server, ServerStanding::Learner, context);
-        let text = format!("server {} was approved with key {}; it is a learner", self.server, self.fingerprint);
+        let text = format!("server {} was approved as a learner with key {}", self.server, self.fingerprint);
         state.server_event(false, Reason::ServerApproved, text, self.server);
         state.changes.push(Change::Server(self.server));
         Ok(())

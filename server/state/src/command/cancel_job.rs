@@ -18,23 +18,23 @@ impl CancelJob {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let job = state.job(&self.job).ok_or_else(|| Refusal::not_found("job", &self.job))?;
         if !job.is_order() {
-            return Err(Refusal::invalid("job", "was not ordered by an operator: Muster needs it"));
+            return Err(Refusal::invalid("job", "was started by Muster and cannot be cancelled"));
         }
         let node = state.node(&job.node)?;
         check_role(node, job.kind, self.by_administrator)?;
         match job.state {
             JobState::Cancelled => return Ok(()),
-            JobState::Done | JobState::Failed => return Err(Refusal::invalid("job", "has ended already")),
+            JobState::Done | JobState::Failed => return Err(Refusal::invalid("job", "has already ended")),
             JobState::Running if node.attached.is_some() => {
                 let minutes = job.kind.limit_ms() / 60_000;
-                let problem = format!("{} runs, and is not stopped half-way; its limit is {minutes} min", job.id);
+                let problem = format!("{} is running and cannot be interrupted; its timeout is {minutes} min", job.id);
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
             }
             JobState::Waiting | JobState::Running => {}
         }
         let (id, text) = (node.id.clone(), format!("{} ({}) was cancelled", job.id, job.kind));
         if let Some(node) = state.nodes.get_mut(&id) {
-            node.withdraw_jobs(|job| job.id == self.job, "cancelled by an operator", context.now_ms);
+            node.withdraw_jobs(|job| job.id == self.job, "cancelled by a user", context.now_ms);
         }
         state.node_event(false, Reason::JobCancelled, text, &id);
         state.touch(&id);

@@ -24,7 +24,7 @@ pub struct CompareState {
 impl CompareState {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         if state.server(self.server)?.standing != ServerStanding::Voter {
-            let problem = "only voters are asked what their state is".into();
+            let problem = "only voters report state hashes".into();
             return Err(Refusal::ServerStanding { server: self.server, problem });
         }
         let oldest = state.comparisons.keys().next().copied();
@@ -52,16 +52,14 @@ impl CompareState {
 /// Emits an event, once, when a server diverges from the quorum or when no hash has a quorum.
 fn tell(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
-        let text = format!(
-            "the voters' states differ at log entry {index} and no majority has the same one; all of them stop"
-        );
+        let text = format!("the voters' states differ at log entry {index} and no quorum agrees; all voters stop");
         state.event(true, Reason::StatesDiffer, text, None, None);
     }
     let wrong = |comparison: &Comparison, server: &u64| {
         comparison.seen.get(server).is_some_and(|seen| comparison.condemns(seen))
     };
     for server in after.seen.keys().filter(|server| wrong(after, server) && !wrong(before, server)) {
-        let text = format!("server {server} had another state than the majority at log entry {index}, and stops");
+        let text = format!("server {server} diverged from the quorum at log entry {index}, and stops");
         state.server_event(true, Reason::StatesDiffer, text, *server);
     }
 }

@@ -24,7 +24,7 @@ impl CompareTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         if self.tokens.len() > limits::COMMAND_TOKENS_MAX {
-            return Err(Refusal::full("tokens of one command", limits::COMMAND_TOKENS_MAX));
+            return Err(Refusal::full("tokens per command", limits::COMMAND_TOKENS_MAX));
         }
         for (id, differs) in self.tokens {
             let Some(token) = state.bootstrap_tokens.get_mut(&id).filter(|token| token.cluster == self.cluster) else {
@@ -38,7 +38,7 @@ impl CompareTokens {
             let owner = token.purpose.node().cloned();
             let (reason, text) = match differs {
                 Some(differs) => (Reason::TokenDiffers, differs.sentence()),
-                None => (Reason::TokenAgrees, "it is in the cluster as it should be"),
+                None => (Reason::TokenAgrees, "its Secret matches the record again"),
             };
             let text = format!("bootstrap token {id}: {text}");
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());

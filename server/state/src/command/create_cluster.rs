@@ -131,7 +131,7 @@ impl CreateCluster {
     fn check_credentials(&self) -> Result<(), Refusal> {
         match &self.credentials {
             Some(_) if self.origin != Origin::Imported => {
-                Err(Refusal::invalid("kubeconfig", "only an imported cluster has one"))
+                Err(Refusal::invalid("kubeconfig", "is only allowed for an imported cluster"))
             }
             None => Ok(()),
             Some(credentials) => check_bounds(credentials),

@@ -43,7 +43,7 @@ impl CreateEnrolmentToken {
             }
             (pool, None) if pool.is_empty() && cluster.spec.pools.len() == 1 => cluster.spec.pools[0].name.clone(),
             (pool, None) if pool.is_empty() => {
-                return Err(Refusal::invalid("pool", "is needed: the cluster has several"));
+                return Err(Refusal::invalid("pool", "is required: the cluster has several pools"));
             }
             (pool, None) => pool.clone(),
         };

@@ -23,7 +23,7 @@ pub struct CreateServerToken {
 impl CreateServerToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if self.ttl_ms == 0 {
-            return Err(Refusal::invalid("ttl", "must be longer than nothing"));
+            return Err(Refusal::invalid("ttl", "must be greater than zero"));
         }
         // All kinds of tokens share one namespace, because `muster token revoke` takes any kind.
         if state.is_token_id_taken(&self.id) {

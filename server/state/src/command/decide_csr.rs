@@ -41,7 +41,7 @@ impl DecideCsr {
             CsrDecision::Approve | CsrDecision::Deny(_) | CsrDecision::Hold(_) => {}
             CsrDecision::Wait(why) => {
                 let text = format!(
-                    "certificate request {} waits: {why}; `kubectl certificate approve {}`",
+                    "certificate request {} needs manual approval: {why}; `kubectl certificate approve {}`",
                     self.name, self.name
                 );
                 tell(state, &cluster, context, (true, Reason::CsrWaiting, text), judgement.node);
@@ -103,9 +103,9 @@ impl DecideCsr {
         let name = token.purpose.line_name().map(ToString::to_string).unwrap_or_default();
         let is_news = token.state.is_wanted() || is_held_by_another(token, &self.uid);
         let outcome = if token.requests.iter().any(|seen| seen.approved) {
-            format!("see whose request was approved before: Node {name} may be another machine than you think")
+            format!("check the request that was approved earlier: Node {name} may not be the intended machine")
         } else {
-            "nobody has got a certificate with it".to_owned()
+            "no certificate was issued with it".to_owned()
         };
         let noted = note(&mut token.requests, judged);
         if noted == Noted::News {
@@ -116,8 +116,8 @@ impl DecideCsr {
         if judgement.stolen && is_news {
             state.end_bootstrap_token(id);
             let text = format!(
-                "bootstrap token {id} of the join line for {name} is in two hands: certificate request {} was denied and the \
-                 token is taken back; {outcome}",
+                "bootstrap token {id} of the join command for {name} was used twice: certificate request {} was \
+                 denied and the token is revoked; {outcome}",
                 self.name
             );
             state.event(true, Reason::JoinLineStolen, text, cluster, None);
@@ -158,8 +158,10 @@ fn tell(
     if told.count <= limits::REQUESTS_TOLD_MAX {
         state.event(warning, reason, text, Some(id.clone()), node);
     } else {
-        let text =
-            format!("more than {} certificate requests in a minute; not all are told", limits::REQUESTS_TOLD_MAX);
+        let text = format!(
+            "more than {} certificate requests in a minute; further events are suppressed",
+            limits::REQUESTS_TOLD_MAX
+        );
         state.event(true, Reason::CsrFlood, text, Some(id.clone()), None);
     }
 }

@@ -37,9 +37,8 @@ impl DeleteCluster {
         let Self { id, reason, .. } = self;
         let name = state.cluster(&id)?.spec.name.clone();
         let nodes: Vec<NodeId> = state.nodes_of(&id).map(|node| node.id.clone()).collect();
-        let reason = if reason.is_empty() { "by an operator" } else { &reason };
-        let text =
-            format!("cluster {name} was deleted, with {} nodes and the keys of its authorities: {reason}", nodes.len());
+        let reason = if reason.is_empty() { "by a user" } else { &reason };
+        let text = format!("cluster {name} was deleted, with {} nodes and its CA keys: {reason}", nodes.len());
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
         super::sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);

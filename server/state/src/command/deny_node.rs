@@ -17,7 +17,7 @@ impl DenyNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if matches!(node.standing, Standing::Admitted(_)) {
-            let problem = "it has been admitted; lock or remove it instead".into();
+            let problem = "it is already approved; lock or remove it instead".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         let reason = if self.reason.is_empty() { "no reason given".into() } else { limits::clip(&self.reason) };

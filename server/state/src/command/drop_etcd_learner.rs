@@ -24,10 +24,10 @@ impl DropEtcdLearner {
         let left = left_behind(cluster, &cluster.permit(PermitKind::EtcdJoin));
         let is_it = |id: &str, urls: &[String]| id == self.member && urls.contains(&self.peer_url);
         let Some(left) = left.filter(|left| view.is_some() && is_it(&left.member.id, &left.member.peer_urls)) else {
-            let problem = format!("member {} is not what a failed join has left behind", self.member);
+            let problem = format!("member {} is not a learner left behind by a failed join", self.member);
             return Err(Refusal::Etcd(problem));
         };
-        let text = format!("{} is what a failed join has left behind; it is taken out", left.describe());
+        let text = format!("removing {}, which was left behind by a failed join", left.describe());
         if decide(state, &self.cluster, &self.member, false, context) {
             state.event(false, Reason::EtcdLearnerDropped, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);

@@ -17,9 +17,12 @@ pub struct EndEpoch {
 impl EndEpoch {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { epoch } = self;
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not founded yet".into())) };
+        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not initialised yet".into())) };
         if epoch >= fleet.epoch {
-            return Err(Refusal::Epoch(format!("data key {} seals now, so {epoch} does not end", fleet.epoch)));
+            return Err(Refusal::Epoch(format!(
+                "data key {} is current, so key {epoch} cannot be retired",
+                fleet.epoch
+            )));
         }
         if !fleet.epochs.contains_key(&epoch) {
             return Ok(());
@@ -31,7 +34,13 @@ impl EndEpoch {
         let holders = state.fleet.as_mut().and_then(|fleet| fleet.epochs.remove(&epoch)).unwrap_or_default();
         // Notify the servers that hold the key, so that they discard it too.
         state.changes.extend(holders.into_keys().map(Change::Server));
-        state.event(false, Reason::EpochEnded, format!("nothing is sealed with data key {epoch} any more"), None, None);
+        state.event(
+            false,
+            Reason::EpochEnded,
+            format!("data key {epoch} was retired: no secret is sealed with it"),
+            None,
+            None,
+        );
         state.changes.push(Change::Fleet);
         Ok(())
     }

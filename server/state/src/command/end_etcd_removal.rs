@@ -22,7 +22,7 @@ impl EndEtcdRemoval {
         let view = state.clusters.get_mut(&self.cluster).and_then(|cluster| cluster.etcd.as_mut());
         let Some(view) = view.filter(|view| view.removal(&self.member).is_some()) else { return Ok(()) };
         view.removals.retain(|removal| removal.member != self.member);
-        let text = format!("etcd member {} is not taken out: {}", self.member, limits::clip(&self.problem));
+        let text = format!("etcd member {} was not removed: {}", self.member, limits::clip(&self.problem));
         state.event(true, Reason::EtcdMemberKept, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())

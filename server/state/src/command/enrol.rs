@@ -109,8 +109,8 @@ impl Enrol {
                 confirm(state, &id, &self.key).map(|()| id)
             }
             Standing::Admitted(_) if node.identity.sealing_key != self.sealing_key => {
-                let problem = "is not the one that this machine enrolled with: its state directory is damaged; run `muster-agent reset` there, \
-                               then approve it anew";
+                let problem = "differs from the one that this machine enrolled with: its state directory is damaged; run \
+                     `muster-agent reset` on it, then approve it again";
                 Err(Refusal::invalid("sealing key", problem))
             }
             Standing::Admitted(_) => {
@@ -142,8 +142,8 @@ impl Enrol {
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {
             let was = claim::word(was);
             let reason = format!(
-                "its machine has been another node since ({was}), and what it did as this one does not count any more: `muster node remove {id}`, \
-                 then approve the machine anew"
+                "its machine has since been another node ({was}), so this record is obsolete: run `muster node \
+                 remove {id}`, then approve the machine again"
             );
             lock_as_copied(state, id, &reason);
         }
@@ -293,7 +293,7 @@ impl Enrol {
 /// Removes the node that the re-enrolling machine replaces, if any.
 fn take_place(state: &mut State, former: Option<&NodeId>) {
     if let Some(former) = former {
-        remove(state, former, "its machine has come back without its keys, with the node's own token");
+        remove(state, former, "its machine lost its keys and enrolled again with the node's token");
     }
 }
 
@@ -322,7 +322,7 @@ fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
 fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
     if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.is_proven()) {
-        let text = format!("its disk is that of {}, or a copy of it; it enrols as a machine of its own", node.label());
+        let text = format!("the machine has the disk of {}, or a copy of it; it enrols as a new machine", node.label());
         state.queue_event(true, Reason::DiskOfAnother, text, id);
     }
 }

@@ -12,7 +12,7 @@ use crate::{
 pub struct FinishRotation {}
 
 impl FinishRotation {
-    #[expect(clippy::unnecessary_wraps, reason = "all commands have one shape")]
+    #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let behind: Vec<NodeId> = state.nodes_behind().map(|node| node.id.clone()).collect();
         let Some(former) = state.fleet.as_mut().and_then(|fleet| fleet.former.take()) else { return Ok(()) };
@@ -24,10 +24,8 @@ impl FinishRotation {
             node.identity.certificate.take_if(is_former);
             node.identity.next.iter_mut().for_each(|next| drop(next.certificate.take_if(is_former)));
         }
-        let text = format!(
-            "what the fleet's authorities before these have issued ends; {} machines had not followed",
-            behind.len()
-        );
+        let text =
+            format!("certificates of the previous CAs are no longer accepted; {} machines still had one", behind.len());
         state.event(true, Reason::RotationFinished, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())

@@ -19,8 +19,7 @@ impl FinishUpgrade {
             Upgrade::Waits(servers) => return Err(Refusal::UpgradeWaits(servers)),
             Upgrade::Ready(version) => {
                 state.version = version;
-                let text =
-                    format!("the state has version {version} now, and no server can go back to an earlier program");
+                let text = format!("state version {version} is now active; servers can no longer be downgraded");
                 state.event(false, Reason::UpgradeFinished, text, None, None);
                 state.changes.push(Change::Fleet);
             }

@@ -29,7 +29,9 @@ impl FollowVersion {
         cluster.revision += 1;
         cluster.upkeep.has_followed = true;
         cluster.upkeep.settings.changed_ms = state.now_ms;
-        let text = format!("its control planes run {version}, no longer {before}: new machines are measured by that");
+        let text = format!(
+            "the control planes now run {version} instead of {before}: new machines are checked against that version"
+        );
         state.event(false, Reason::VersionFollowed, text, Some(id.clone()), None);
         let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
         let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));

@@ -30,10 +30,10 @@ pub struct FoundFleet {
 impl FoundFleet {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.fleet.is_some() {
-            return Err(Refusal::Fleet("the fleet is founded already".into()));
+            return Err(Refusal::Fleet("the fleet is already initialised".into()));
         }
         let Self { id, version, root, intermediates, keys, wrapped } = self;
-        state.event(false, Reason::FleetFounded, format!("fleet {id} was founded"), None, None);
+        state.event(false, Reason::FleetFounded, format!("fleet {id} was created"), None, None);
         let epochs = BTreeMap::from([(1, wrapped)]);
         state.version = version;
         state.fleet =

@@ -30,12 +30,13 @@ impl FreePermit {
             return Err(Refusal::SeenDiffers { what: format!("the holder of permit {}", self.kind) });
         }
         if self.kind == PermitKind::Init && cluster.initialised {
-            let problem = "init has succeeded, so it never moves".into();
+            let problem = "kubeadm init has already succeeded".into();
             return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
         }
         if let Some(node) = state.nodes.get(&self.holder).filter(|node| node.attached.is_some()) {
             let problem = format!(
-                "the agent of {} is attached, and may be at work: let it report, or switch its machine off, or remove the node",
+                "the agent of {} is connected and may be running a job: wait for its report, power off the \
+                 machine, or remove the node",
                 node.label()
             );
             return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
@@ -54,12 +55,11 @@ impl FreePermit {
             withdraw_init(state, &self.holder);
         }
         if let Some(node) = state.nodes.get_mut(&self.holder).filter(|_| self.kind == PermitKind::ControlPlane) {
-            let why = "an operator has freed its permit";
+            let why = "a user freed the job's permit";
             node.withdraw_jobs(|job| job.kind.permit() == Some(self.kind), why, context.now_ms);
         }
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
-        let text =
-            format!("permit {} was taken from {} by an operator: {}", self.kind, self.holder, limits::clip(reason));
+        let text = format!("permit {} was taken from {} by a user: {}", self.kind, self.holder, limits::clip(reason));
         state.event(true, Reason::PermitFreed, text, Some(self.cluster.clone()), Some(self.holder.clone()));
         state.touch(&self.holder);
         state.refresh_cluster(&self.cluster);

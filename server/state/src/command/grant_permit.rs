@@ -28,7 +28,7 @@ impl GrantPermit {
             PermitKind::Init => node.attempt + 1,
             PermitKind::EtcdJoin => node.attempt,
             PermitKind::ControlPlane => {
-                return Err(Refusal::invalid("kind", "comes with an order, and is not granted"));
+                return Err(Refusal::invalid("kind", "is held implicitly by a job and cannot be granted"));
             }
         };
         let is_own = permit.holder.as_ref() == Some(&self.node) && permit.attempt < attempt;
@@ -63,11 +63,11 @@ impl GrantPermit {
         let is_candidate =
             node.placement().is_some_and(|place| place.cluster == self.cluster && place.role == Role::ControlPlane);
         if node.locked.is_some() || !node.is_proven() || !is_candidate {
-            return Some("it is no control plane of that cluster, it is locked, or it has not proved itself");
+            return Some("it is not a control plane of that cluster, is locked, or has no verified identity");
         }
         match self.kind {
             PermitKind::Init if state.clusters.get(&self.cluster).is_none_or(|cluster| cluster.initialised) => {
-                Some("the cluster has been initialised")
+                Some("the cluster is already initialised")
             }
             PermitKind::Init
                 if state.cluster(&self.cluster).is_ok_and(|it| it.is_paused_for(PauseReason::MayExist)) =>
@@ -75,13 +75,13 @@ impl GrantPermit {
                 Some(PauseReason::MayExist.cause())
             }
             PermitKind::Init if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed => {
-                Some("it can't begin now")
+                Some("it is not ready to run kubeadm init")
             }
             PermitKind::Init | PermitKind::ControlPlane => None,
             PermitKind::EtcdJoin => {
                 let step = node.current_step().filter(|step| step.state == JobState::Waiting);
                 let at_etcd = step.is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
-                (!at_etcd).then_some("it is not at its etcd step")
+                (!at_etcd).then_some("it is not waiting to join etcd")
             }
         }
     }

@@ -31,9 +31,12 @@ impl HandDataKeys {
             }
             ServerStanding::Voter => {}
         }
-        let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet("the fleet is not founded yet".into())) };
+        let Some(fleet) = &mut state.fleet else {
+            return Err(Refusal::Fleet("the fleet is not initialised yet".into()));
+        };
         if !fleet.epochs.keys().eq(keys.keys()) {
-            let problem = format!("the epochs are {:?} by now, the keys are of {:?}", fleet.epochs.keys(), keys.keys());
+            let problem =
+                format!("the current epochs are {:?}, but the keys are for {:?}", fleet.epochs.keys(), keys.keys());
             return Err(Refusal::Epoch(problem));
         }
         keys.values().try_for_each(check_copy)?;
@@ -62,5 +65,5 @@ pub(super) fn check_copy(sealed: &Bytes) -> Result<(), Refusal> {
     if (1..=limits::DATA_KEY_COPY_MAX).contains(&sealed.0.len()) {
         return Ok(());
     }
-    Err(Refusal::invalid("keys", format!("a sealed data key has 1 to {} bytes", limits::DATA_KEY_COPY_MAX)))
+    Err(Refusal::invalid("keys", format!("a sealed data key must be 1 to {} bytes", limits::DATA_KEY_COPY_MAX)))
 }

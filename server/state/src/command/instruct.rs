@@ -50,7 +50,7 @@ impl Instruct {
         let begins = node.placement().filter(|place| place.role == Role::ControlPlane && attempt == 1);
         let begins_in = begins.map(|place| place.cluster.clone());
         idle.iter().for_each(|token| state.end_bootstrap_token(token));
-        state.node_event(false, Reason::Instructed, format!("attempt {attempt} starts"), &self.node);
+        state.node_event(false, Reason::Instructed, format!("attempt {attempt} started"), &self.node);
         state.touch(&self.node);
         // Waiting nodes may still show the message that no control plane is left, so refresh them.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));
@@ -59,17 +59,17 @@ impl Instruct {
 
     /// Returns why the node cannot start an attempt now, if there is a reason.
     fn problem(&self, state: &State, node: &Node, context: Context) -> Option<&'static str> {
-        let Some(place) = node.placement() else { return Some("it has not been admitted") };
+        let Some(place) = node.placement() else { return Some("it has not been approved") };
         if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.is_proven() {
-            return Some("it is not ready to be instructed");
+            return Some("it is not ready to start a join attempt");
         }
         if node.finds_its_name_taken() {
-            return Some("the cluster has a Ready Node of its name");
+            return Some("the cluster already has a Ready Node with its name");
         }
         if !self.fits_role(place.role) {
-            return Some("these steps are not for its role");
+            return Some("the steps do not match its role");
         }
-        let Some(cluster) = state.clusters.get(&place.cluster) else { return Some("its cluster is no more") };
+        let Some(cluster) = state.clusters.get(&place.cluster) else { return Some("its cluster no longer exists") };
         if self.steps.contains(&JobKind::Init) {
             let permit = cluster.permit(PermitKind::Init);
             let holds = permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt + 1;
@@ -78,13 +78,13 @@ impl Instruct {
             } else if cluster.is_paused_for(crate::PauseReason::MayExist) {
                 Some(crate::PauseReason::MayExist.cause())
             } else if self.token.is_some() {
-                Some("the first control plane needs no token of its own")
+                Some("the first control plane must not have a bootstrap token")
             } else {
                 None
             };
         }
         let fits = cluster.initialised && self.has_token(state, node, place, context);
-        (!fits).then_some("its own bootstrap token is not in the cluster")
+        (!fits).then_some("its bootstrap token is not in the cluster")
     }
 
     fn has_token(&self, state: &State, node: &Node, place: &Placement, context: Context) -> bool {

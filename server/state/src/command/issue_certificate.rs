@@ -30,7 +30,7 @@ impl IssueCertificate {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         }
         if node.placement().is_none() {
-            let problem = "it has not been admitted".into();
+            let problem = "it has not been approved".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
@@ -49,7 +49,7 @@ impl IssueCertificate {
         });
         let stored = slot.get_or_insert(self.certificate).clone();
         if has_run_out {
-            let text = "its certificate had run out; it has proved its key anew and got another";
+            let text = "the node's certificate had expired; the node proved its key and received a new one";
             state.node_event(false, Reason::IdentityProved, text.into(), &self.node);
         }
         state.changes.push(Change::Node(self.node));

@@ -45,7 +45,7 @@ impl IssueKubeletCertificate {
             return Err(Refusal::Exists { kind: "Ready Node".into(), name: name.to_string() });
         }
         if issued as usize >= limits::KUBELET_CERTIFICATES_MAX {
-            return Err(Refusal::full("kubelet certificates of one join attempt", limits::KUBELET_CERTIFICATES_MAX));
+            return Err(Refusal::full("kubelet certificates per join attempt", limits::KUBELET_CERTIFICATES_MAX));
         }
         let id = token.id.clone();
         state.bootstrap_tokens.entry(id).and_modify(|token| token.kubelet_certificates = Some(issued + 1));

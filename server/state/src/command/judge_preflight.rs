@@ -39,9 +39,9 @@ impl JudgePreflight {
             return Ok(());
         }
         if passed {
-            state.node_event(false, Reason::PreflightPassed, "the machine is fit to join".into(), &self.node);
+            state.node_event(false, Reason::PreflightPassed, "preflight checks passed".into(), &self.node);
         } else {
-            let why = if problem.is_empty() { "see its findings".into() } else { problem };
+            let why = if problem.is_empty() { "see the preflight findings".into() } else { problem };
             state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }
         state.touch(&self.node);

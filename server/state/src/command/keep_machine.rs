@@ -21,7 +21,7 @@ impl KeepMachine {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         let node = state.node(&self.node)?;
         let Some(settings) = state.machine_due(node, context.now_ms) else {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "no check of it is due now".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: "no drift check is due".into() });
         };
         let last = node.jobs.iter().rfind(|job| is_of_machine(job));
         let failures = last.filter(|job| job.state == JobState::Failed).map_or(0, |job| job.failures);

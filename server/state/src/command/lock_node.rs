@@ -20,7 +20,7 @@ pub struct LockNode {
 impl LockNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         state.node(&self.node)?;
-        let reason = if self.reason.is_empty() { "locked by an operator" } else { &self.reason };
+        let reason = if self.reason.is_empty() { "locked by a user" } else { &self.reason };
         lock(state, &self.node, reason);
         Ok(())
     }

@@ -55,8 +55,7 @@ impl MaintainNodes {
                 return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("{}: {problem}", node.label()) });
             }
         }
-        let (text, mut clusters) =
-            (format!("an operator has asked to {}", self.words(state)), BTreeSet::<ClusterId>::new());
+        let (text, mut clusters) = (format!("a user requested to {}", self.words(state)), BTreeSet::<ClusterId>::new());
         for id in &self.nodes {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
@@ -75,7 +74,7 @@ impl MaintainNodes {
 
     fn problem(&self, state: &State, node: &Node) -> Option<&'static str> {
         let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else {
-            return Some("it is in no cluster");
+            return Some("it does not belong to a cluster");
         };
         let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
         let is_at_job =
@@ -85,20 +84,20 @@ impl MaintainNodes {
         let problem = match self.action {
             NodeAction::Skip if !is_upgraded => "its cluster is not being upgraded",
             NodeAction::Skip if node.is_control_plane() => {
-                "no control plane can be left out: mend it, or remove it as docs/machines.md says"
+                "a control plane cannot be skipped: repair it, or remove it as described in docs/machines.md"
             }
-            NodeAction::Skip | NodeAction::Uncordon if is_at_job => "its job runs, and is not stopped half-way",
+            NodeAction::Skip | NodeAction::Uncordon if is_at_job => "its job is running and cannot be interrupted",
             NodeAction::Skip => return None,
             NodeAction::Uncordon if is_upgraded && own.turn.as_ref().is_some_and(is_upgrades) => {
-                "it is its turn in the upgrade: `muster node skip` leaves a worker out"
+                "it is being upgraded: use `muster node skip` to exclude a worker"
             }
             _ if !node.has_joined() && own.turn.is_none() => "it has not joined",
             NodeAction::Reboot if !is_known => "its agent is too old: install a newer one",
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
-                "it is a control plane without a disk, and would lose its member of etcd"
+                "it is a diskless control plane and would lose its etcd member"
             }
             NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() => {
-                "its last job has failed: `muster node retry` it first"
+                "its last job failed: run `muster node retry` first"
             }
             NodeAction::Drain | NodeAction::Reboot | NodeAction::Uncordon => return None,
         };
@@ -154,7 +153,7 @@ impl MaintainNodes {
         let name = |id: &NodeId| state.nodes.get(id).map_or_else(|| id.to_string(), Node::label);
         let names: Vec<String> = self.nodes.iter().take(NAMES_MAX).map(name).collect();
         let more = (self.nodes.len() > NAMES_MAX).then(|| format!(" and {} more", self.nodes.len() - NAMES_MAX));
-        let (force, now) = (if self.force { ", by force" } else { "" }, if self.now { ", at once" } else { "" });
+        let (force, now) = (if self.force { ", forced" } else { "" }, if self.now { ", immediately" } else { "" });
         format!("{} {}{}{force}{now}", self.action, names.join(", "), more.unwrap_or_default())
     }
 }

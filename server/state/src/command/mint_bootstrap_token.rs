@@ -76,7 +76,7 @@ impl MintBootstrapToken {
         let is_there = node.placement().is_some_and(|place| place.cluster == self.cluster);
         let has_one = state.coming_token(node).is_some();
         if !is_there || has_one || !node.steps.is_empty() || node.locked.is_some() || !node.is_proven() {
-            let problem = "it does not wait for a token of this cluster".into();
+            let problem = "it is not waiting for a bootstrap token of this cluster".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         Ok(())

@@ -31,11 +31,11 @@ impl MoveCertificates {
         let text = match self.to {
             CertificatesStep::Uploaded => {
                 cluster.certificates_uploaded_ms = context.now_ms;
-                if was_there { "kubeadm-certs lives on" } else { "kubeadm-certs is there" }
+                if was_there { "kubeadm-certs was refreshed" } else { "kubeadm-certs was uploaded" }
             }
             CertificatesStep::Removed => {
                 cluster.certificates_uploaded_ms = 0;
-                "kubeadm-certs is gone"
+                "kubeadm-certs was deleted"
             }
         };
         state.event(false, Reason::CertificatesMoved, text.into(), Some(self.cluster.clone()), None);

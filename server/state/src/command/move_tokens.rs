@@ -39,7 +39,7 @@ impl MoveTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         if self.tokens.len() > limits::COMMAND_TOKENS_MAX {
-            return Err(Refusal::full("tokens of one command", limits::COMMAND_TOKENS_MAX));
+            return Err(Refusal::full("tokens per command", limits::COMMAND_TOKENS_MAX));
         }
         let of_cluster =
             |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);

@@ -79,7 +79,7 @@ fn is_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId>
 
 fn nothing(state: &mut State, id: &ClusterId, message: &str, context: Context) -> Result<(), Refusal> {
     let message = limits::clip(message);
-    let text = format!("etcd can't be asked for its members: {message}");
+    let text = format!("cannot list etcd members: {message}");
     if let Some(cluster) = state.clusters.get_mut(id) {
         let view = cluster.etcd.get_or_insert_default();
         view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
@@ -91,10 +91,10 @@ fn nothing(state: &mut State, id: &ClusterId, message: &str, context: Context) -
 
 fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
     if members.is_empty() {
-        return Err(Refusal::invalid("members", "no etcd is without members"));
+        return Err(Refusal::invalid("members", "must not be empty"));
     }
     if members.len() > limits::ETCD_MEMBERS_MAX {
-        return Err(Refusal::full("members of one etcd", limits::ETCD_MEMBERS_MAX));
+        return Err(Refusal::full("members per etcd cluster", limits::ETCD_MEMBERS_MAX));
     }
     Ok(bounded(members))
 }
@@ -122,7 +122,7 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
     let ended: Vec<_> = ended.into_iter().filter_map(|removal| end_of(view, &removal)).collect();
     view.removals = kept;
     if returned {
-        state.event(false, Reason::EtcdSeen, "etcd's members are seen again".into(), Some(id.clone()), None);
+        state.event(false, Reason::EtcdSeen, "etcd members can be listed again".into(), Some(id.clone()), None);
     }
     for (warning, reason, text) in ended {
         state.event(warning, reason, text, Some(id.clone()), None);
@@ -133,14 +133,14 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
 fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {
-        return Some((false, Reason::EtcdMemberRemoved, format!("etcd member {id} is taken out")));
+        return Some((false, Reason::EtcdMemberRemoved, format!("etcd member {id} was removed")));
     };
     let problem = match check_removal(&view.members, id) {
-        _ if !removal.by_operator && !watched.is_unstarted_learner() => format!("it is a {} now", watched.describe()),
+        _ if !removal.by_operator && !watched.is_unstarted_learner() => format!("it is now a {}", watched.describe()),
         Err(problem) => problem,
         Ok(()) => return None,
     };
-    Some((true, Reason::EtcdMemberKept, format!("etcd member {id} is not taken out: {problem}")))
+    Some((true, Reason::EtcdMemberKept, format!("etcd member {id} was not removed: {problem}")))
 }
 
 /// Releases the `etcd-join` permit if no learner is left. The next node may then join, regardless
@@ -162,7 +162,7 @@ fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members
         permit.evidence_wanted = false;
         (
             Reason::PermitReleased,
-            "the machine of etcd's only learner, which has never run, is back and goes on with it".to_owned(),
+            "etcd's only learner has never started, and its machine is back and will reuse it".to_owned(),
         )
     } else {
         let ids: Vec<&str> = learners.iter().map(|learner| learner.id.as_str()).collect();

@@ -27,26 +27,29 @@ impl OrderJob {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
         let (node, input) = (state.node(&self.node)?, JobInput::Order(self.argument.clone()));
         let Some(orderable) = self.kind.orderable() else {
-            return Err(Refusal::invalid("kind", format!("{} is started by Muster alone", self.kind)));
+            return Err(Refusal::invalid("kind", format!("{} can only be started by Muster", self.kind)));
         };
         check_role(node, self.kind, self.by_administrator)?;
         orderable.check(&self.argument).map_err(|problem| Refusal::invalid("argument", problem))?;
         node.check_unlocked()?;
         if !node.has_joined() || !node.is_proven() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "only a joined node is given jobs".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: "only a joined node can run jobs".into() });
         }
         check_known(node, self.kind)?;
         if let Some(same) =
             node.open_jobs().find(|job| job.kind == self.kind && job.input == input && job.after == self.after)
         {
-            return Err(Refusal::Exists { kind: "the same job".into(), name: same.id.to_string() });
+            return Err(Refusal::Exists { kind: "an identical job".into(), name: same.id.to_string() });
         }
         if node.open_jobs().filter(|job| job.is_order()).count() >= limits::OPEN_ORDERS_MAX {
-            return Err(Refusal::full("open jobs of one node", limits::OPEN_ORDERS_MAX));
+            return Err(Refusal::full("open jobs per node", limits::OPEN_ORDERS_MAX));
         }
         let may_succeed = |job: &Job| job.is_order() && (job.is_open() || job.state == JobState::Done);
         if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {
-            return Err(Refusal::invalid("after", "must be a job that was ordered for this node, and is open or done"));
+            return Err(Refusal::invalid(
+                "after",
+                "must be a user-requested job of this node that is open or has succeeded",
+            ));
         }
         let is_renewal = self.kind == JobKind::RenewCertificates;
         let is_exclusive = self.kind.permit() == Some(PermitKind::ControlPlane);
@@ -61,7 +64,7 @@ impl OrderJob {
             state.renewal_mut(&self.node);
         }
         let number = state.add_job(&self.node, self.kind, |job| Job { input, after: self.after, ..job });
-        let text = format!("{} ({}) was ordered", JobId::numbered(number), self.kind);
+        let text = format!("{} ({}) was requested", JobId::numbered(number), self.kind);
         state.node_event(false, Reason::JobOrdered, text, &self.node);
         state.show_permit_of(self.kind, &self.node);
         Ok(number)
@@ -83,6 +86,6 @@ pub(super) fn check_known(node: &Node, kind: JobKind) -> Result<(), Refusal> {
     if node.job_kinds.contains(kind) {
         return Ok(());
     }
-    let problem = format!("its agent does not know jobs of kind {kind}: install a newer one");
+    let problem = format!("its agent does not support jobs of kind {kind}: install a newer one");
     Err(Refusal::WrongPhase { phase: node.phase, problem })
 }

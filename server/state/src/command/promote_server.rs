@@ -28,7 +28,8 @@ impl PromoteServer {
             return Err(Refusal::full("voters", limits::VOTERS_MAX));
         }
         state.set_standing(id, ServerStanding::Voter, context);
-        let text = format!("server {id} is to vote; it gets the data keys and its vote once it has kept up");
+        let text =
+            format!("server {id} is being promoted; it gets the data keys and becomes a voter once it has caught up");
         state.server_event(false, Reason::ServerPromoted, text, id);
         state.changes.push(Change::Server(id));
         Ok(())

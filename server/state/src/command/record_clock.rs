@@ -26,7 +26,7 @@ impl RecordClock {
         (lead_ms.abs_diff(state.clock_lead_ms) >= PRECISION_MS).then_some(Self { lead_ms })
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "all commands have one shape")]
+    #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let before_ms = std::mem::replace(&mut state.clock_lead_ms, self.lead_ms);
         for id in state.clusters.keys().cloned().collect::<Vec<_>>() {

@@ -22,7 +22,7 @@ impl RecordCopy {
         let Self { server, address } = self;
         state.server(server)?;
         let address = limits::clip_to(&address, limits::CLAIM_MAX);
-        let text = format!("a second process at {address} has a copy of the data of server {server}; it was refused");
+        let text = format!("a second process at {address} has a copy of the data of server {server}; it was rejected");
         state.server_event(true, Reason::ServerCopied, text, server);
         state.changes.push(Change::Other);
         Ok(())

@@ -46,7 +46,7 @@ impl RecordHello {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         if node.placement().is_none() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
         }
         if let Some(key) = &self.key {
             rivals::check_hardware(state, &self.node, &self.facts, self.instance)?;
@@ -98,7 +98,7 @@ impl RecordHello {
 /// Records that the node's agent has sent a hello on the given stream.
 pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
     // The agent that was given the job may have been replaced by an older version.
-    let (known, why) = (node.job_kinds, "the agent that runs now does not know this kind of job");
+    let (known, why) = (node.job_kinds, "the current agent does not support this kind of job");
     node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
     node.last_seen_ms = now_ms;
     node.probed_ms = None;

@@ -20,7 +20,7 @@ impl RecordLostEntries {
         state.rollback.as_ref().is_none_or(|rollback| self.issued_ms > rollback.proved_ms)
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "all commands have one shape")]
+    #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         if self.is_new(state) {
             state.begin_rollback();

@@ -58,7 +58,7 @@ impl RecordRollback {
             let now_ms = state.now_ms;
             let cluster = state.change_node(&self.node, |node| {
                 (node.identity, node.attached, node.probed_ms) = (unproven(&node.identity), None, None);
-                node.withdraw_jobs(|_| true, "the fleet's data was put back", now_ms);
+                node.withdraw_jobs(|_| true, "the fleet's data was rolled back", now_ms);
                 led_cluster(node)
             })?;
             state.touch(&self.node);
@@ -68,8 +68,8 @@ impl RecordRollback {
     }
 }
 
-const WARNING: &str = "the fleet's data has gone back in time: a machine holds a certificate or a log position that this fleet issued and \
-                       has no record of. Whoever was locked, removed or revoked since then counts again, and so do tokens that were used";
+const WARNING: &str = "the fleet's data was rolled back: a machine holds a certificate or a log position that this fleet issued but \
+     has no record of. Later locks, removals and revocations are lost, and tokens used since then are valid again";
 
 impl State {
     /// Records a newly detected rollback, and pauses all clusters.

@@ -35,15 +35,14 @@ impl RecordTokenMisuse {
             return Err(Refusal::TokenUnknown);
         };
         if token.standing(context.now_ms) == TokenStanding::Live {
-            return Err(Refusal::invalid("token", "can still be used"));
+            return Err(Refusal::invalid("token", "is still valid"));
         }
         let (cluster, winner) = (token.cluster.clone(), token.used_by.last().cloned());
         let Some(token) = state.enrolment_tokens.get_mut(&self.token) else { return Err(Refusal::TokenUnknown) };
         token.misuses = token.misuses.saturating_add(1);
         if token.misuses <= limits::MISUSES_TOLD_MAX {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
-            let text =
-                format!("key {} came from {from} with token {}, which can't be used any more", self.key, self.token);
+            let text = format!("key {} from {from} presented token {}, which is no longer valid", self.key, self.token);
             state.event(true, Reason::TokenMisused, text, Some(cluster), winner);
         }
         state.changes.push(Change::Other);
@@ -54,7 +53,7 @@ impl RecordTokenMisuse {
         let token = state.server_tokens.get_mut(&self.token).filter(|token| token.key_sha256 == self.key_sha256);
         let Some(token) = token else { return Err(Refusal::ServerTokenUnknown) };
         if token.is_live(context.now_ms) {
-            return Err(Refusal::invalid("token", "can still be used"));
+            return Err(Refusal::invalid("token", "is still valid"));
         }
         token.misuses = token.misuses.saturating_add(1);
         let is_told = token.misuses <= limits::MISUSES_TOLD_MAX;
@@ -62,7 +61,7 @@ impl RecordTokenMisuse {
         if is_told {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
             let text = format!(
-                "key {} came from {from} with server token {}, which can't be used any more{winner}",
+                "key {} from {from} presented server token {}, which is no longer valid{winner}",
                 self.key, self.token
             );
             state.event(true, Reason::TokenMisused, text, None, None);

@@ -29,7 +29,7 @@ impl Release {
         let wrong = |problem: &str| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() });
         node.check_unlocked()?;
         if node.placement().is_none() {
-            return wrong("it has not been admitted");
+            return wrong("it has not been approved");
         }
         if node.identity.key != self.key {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
@@ -39,12 +39,12 @@ impl Release {
             if job.kind.is_step() { node.attempt == self.attempt && job.state != JobState::Done } else { job.is_open() }
         };
         if !node.job(&self.job).is_some_and(|job| is_offered(job) && state.is_due(node, job)) {
-            return wrong("that job is not open to it");
+            return wrong("it cannot run that job now");
         }
         let job = state.nodes.get_mut(&self.node).and_then(|node| node.job_mut(&self.job));
         if job.is_some_and(|job| job.released_to.replace(self.key) != Some(self.key)) {
             let message = format!(
-                "secrets of step {} (attempt {}) go to key {} by {}",
+                "secrets of step {} (attempt {}) were released to key {} by {}",
                 self.job, self.attempt, self.key, self.caller
             );
             state.node_event(false, Reason::SecretsReleased, message, &self.node);

@@ -21,7 +21,7 @@ impl ReleaseBackup {
             return Err(Refusal::Fleet("there is no fleet to back up yet".into()));
         }
         let text =
-            format!("a backup of everything, sealed to key {}, goes to {} by {}", self.key, self.caller, self.server);
+            format!("a full backup, sealed to key {}, was released to {} by {}", self.key, self.caller, self.server);
         state.event(true, Reason::BackupReleased, text, None, None);
         Ok(())
     }

@@ -33,11 +33,11 @@ pub struct ReleaseClusterCertificate {
 impl ReleaseClusterCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if !state.cluster(&self.cluster)?.issues_certificates() {
-            return Err(Refusal::invalid("cluster", "it is not up, or the key of its CA is not here"));
+            return Err(Refusal::invalid("cluster", "is not running, or Muster does not have its CA key"));
         }
         // The call was checked when it arrived, but a revocation may have been committed since.
         if state.role_of_operator(&self.operator, &self.operator_key) != Some(self.role) {
-            return Err(Refusal::not_found("operator with this key and role", self.operator));
+            return Err(Refusal::not_found("user with this key and role", self.operator));
         }
         if let Some(operator) = state.operators.get_mut(&self.operator) {
             let ends = &mut operator.made.certified_until_ms;
@@ -54,7 +54,7 @@ impl ReleaseClusterCertificate {
     pub(crate) fn words(&self, cluster: &str, now_ms: u64) -> String {
         let Self { role, key, .. } = self;
         let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);
-        let bindings = if self.binds { ", and the bindings of operators' groups" } else { "" };
+        let bindings = if self.binds { ", and the role bindings for user groups" } else { "" };
         format!("a certificate for the API of cluster {cluster} ({role:?}, {seconds} s) for key {key}{bindings}")
     }
 }

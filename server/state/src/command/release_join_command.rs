@@ -27,10 +27,11 @@ impl ReleaseJoinCommand {
             token.purpose.line_role() == Some(self.role)
                 && (token.is_live(context.now_ms) || token.state == BootstrapTokenState::Minted)
         });
-        let Some(token) = token else { return Err(Refusal::not_found("live token for a join line", self.token)) };
+        let Some(token) = token else { return Err(Refusal::not_found("live token for a join command", self.token)) };
         let cluster = token.cluster.clone();
         let name = token.purpose.line_name().map(|name| format!(" for node {name}")).unwrap_or_default();
-        let text = format!("a join line ({}){name} with token {} goes to {}", self.role, self.token, self.caller);
+        let text =
+            format!("a join command ({}){name} with token {} was released to {}", self.role, self.token, self.caller);
         state.event(false, Reason::SecretsReleased, text, Some(cluster), None);
         Ok(())
     }

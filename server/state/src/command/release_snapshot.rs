@@ -21,7 +21,7 @@ impl ReleaseSnapshot {
         if !state.cluster(&cluster)?.snapshots.kept.iter().any(|snapshot| snapshot.number == number) {
             return Err(Refusal::not_found("snapshot", number));
         }
-        let text = format!("snapshot {number} of etcd and the keys of its cluster go to {caller}");
+        let text = format!("etcd snapshot {number} and the cluster's keys were released to {caller}");
         state.event(true, Reason::SecretsReleased, text, Some(cluster), None);
         Ok(())
     }

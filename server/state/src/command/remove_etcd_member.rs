@@ -22,11 +22,10 @@ impl RemoveEtcdMember {
             return Err(Refusal::Etcd("Muster does not hold the etcd CA key; use etcdctl on a control plane".into()));
         }
         let Some(view) = cluster.etcd.as_ref() else {
-            return Err(Refusal::Etcd("etcd's members have not been seen yet".into()));
+            return Err(Refusal::Etcd("the members have not been listed yet".into()));
         };
         if let Some(problem) = &view.problem {
-            let text =
-                format!("etcd can't be asked for its members: {}; use etcdctl on a control plane", problem.message);
+            let text = format!("cannot list etcd members: {}; use etcdctl on a control plane", problem.message);
             return Err(Refusal::Etcd(text));
         }
         let Some(watched) = view.member(&self.member) else {
@@ -35,10 +34,13 @@ impl RemoveEtcdMember {
         check_removal(&view.members, &self.member).map_err(Refusal::Etcd)?;
         // One removal at a time, so that the remaining members are counted after each.
         if let Some(other) = view.removals.iter().find(|removal| removal.member != self.member) {
-            return Err(Refusal::Etcd(format!("member {} is being taken out; wait until it is gone", other.member)));
+            return Err(Refusal::Etcd(format!(
+                "member {} is being removed; wait until that has finished",
+                other.member
+            )));
         }
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
-        let text = format!("{} is taken out by an operator: {}", watched.describe(), limits::clip(reason));
+        let text = format!("removal of {} was requested by a user: {}", watched.describe(), limits::clip(reason));
         if decide(state, &self.cluster, &self.member, true, context) {
             state.event(true, Reason::EtcdMemberRemoval, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);

@@ -33,7 +33,7 @@ impl RemoveNode {
             )));
         }
         let member = (node.is_proven() && node.has_joined() && is_no_member(node).is_none()).then(|| node.clone());
-        let reason = if self.reason.is_empty() { "removed by an operator" } else { &self.reason };
+        let reason = if self.reason.is_empty() { "removed by a user" } else { &self.reason };
         remove(state, &self.node, reason);
         member.into_iter().for_each(|node| state.keep_for_undo(node));
         Ok(())

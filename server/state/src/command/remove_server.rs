@@ -30,11 +30,11 @@ impl RemoveServer {
         if before == ServerStanding::Voter {
             check_others(state, id)?;
         }
-        let reason = if self.reason.is_empty() { "by an operator" } else { &self.reason };
+        let reason = if self.reason.is_empty() { "by a user" } else { &self.reason };
         let what = match before {
-            ServerStanding::Pending => "was refused",
-            ServerStanding::Removed { .. } => "is removed by force",
-            ServerStanding::Learner | ServerStanding::Voter => "is removed",
+            ServerStanding::Pending => "was rejected",
+            ServerStanding::Removed { .. } => "was force-removed",
+            ServerStanding::Learner | ServerStanding::Voter => "was removed",
         };
         state.server_event(true, Reason::ServerRemoved, format!("server {id} {what}: {reason}"), id);
         state.set_standing(id, ServerStanding::Removed { forced }, context);
@@ -58,7 +58,8 @@ impl RemoveServer {
 fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     let name = operator_of_host(id);
     if state.is_last_administrator(&name) {
-        let text = format!("operator {name} stays, as the last administrator: add another one, then revoke this one");
+        let text =
+            format!("user {name} is kept because it is the last administrator: add another one, then revoke this one");
         state.server_event(true, Reason::OperatorKept, text, id);
     } else {
         state.revoke_operator(&name, context);

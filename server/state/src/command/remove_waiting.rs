@@ -18,7 +18,7 @@ pub struct RemoveWaiting {
 impl RemoveWaiting {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
         if self.nodes.len() > limits::PENDING_MAX {
-            return Err(Refusal::invalid("nodes", format!("are more than {}", limits::PENDING_MAX)));
+            return Err(Refusal::invalid("nodes", format!("must have at most {} entries", limits::PENDING_MAX)));
         }
         let mut removed = 0;
         for id in self.nodes {
@@ -32,7 +32,7 @@ impl RemoveWaiting {
             state.event(
                 false,
                 Reason::WaitingRemoved,
-                format!("{removed} machines were taken out of the queue"),
+                format!("{removed} machines were removed from the approval queue"),
                 None,
                 None,
             );

@@ -23,14 +23,14 @@ impl RenewAuthorities {
         let runs = state.nodes_of(&id).any(|node| node.steps.iter().any(|step| step.state == JobState::Running));
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
         if cluster.initialised || runs {
-            return Err(Refusal::invalid("cluster", "its machines have the certificates of its authorities already"));
+            return Err(Refusal::invalid("cluster", "its machines already have the CA certificates"));
         }
         let keys = |of: &[CaCertificate]| of.iter().map(|one| (one.name.clone(), one.pins.clone())).collect::<Vec<_>>();
         if keys(&certificates) != keys(&cluster.certificates) {
-            return Err(Refusal::invalid("certificates", "they are not of the cluster's own keys"));
+            return Err(Refusal::invalid("certificates", "do not match the cluster's CA keys"));
         }
         cluster.certificates = certificates;
-        let message = format!("the authorities of cluster {} have new certificates for their keys", cluster.spec.name);
+        let message = format!("the CA certificates of cluster {} were renewed with the same keys", cluster.spec.name);
         state.event(false, Reason::AuthoritiesRenewed, message, Some(id.clone()), None);
         state.touch_cluster(&id);
         Ok(())

@@ -25,7 +25,8 @@ impl RenewCertificates {
         let joined = state.control_planes(&self.cluster).filter(|node| node.has_joined());
         let joined: Vec<NodeId> = joined.map(|node| node.id.clone()).collect();
         if joined.is_empty() {
-            let problem = "has no control plane that Muster has joined; on others, run `kubeadm certs renew all`";
+            let problem = "has no control plane that was joined by Muster; on other control planes, run `kubeadm certs renew \
+                 all`";
             return Err(Refusal::invalid("cluster", problem));
         }
         let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::ORDER_PATIENCE_MS) } else { 0 };
@@ -34,13 +35,13 @@ impl RenewCertificates {
                 *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
             }
             if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
-                let why = "its machine was away when an operator forced the renewal of the others";
+                let why = "the machine was disconnected when a user forced the renewal of the others";
                 node.withdraw_jobs(|job| job.kind == JobKind::RenewCertificates, why, context.now_ms);
                 state.touch(id);
             }
         }
-        let how = if self.force { ", also beside those that are down" } else { "" };
-        let text = format!("an operator has asked to renew the certificates of all control planes{how}");
+        let how = if self.force { ", even while some are down" } else { "" };
+        let text = format!("a user requested certificate renewal on all control planes{how}");
         state.event(false, Reason::JobOrdered, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())

@@ -33,7 +33,7 @@ impl RenewIdentity {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
         if node.placement().is_none() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
         }
         if self.csr.0.len() > limits::CSR_MAX {
             return Err(Refusal::invalid("csr", format!("is longer than {} bytes", limits::CSR_MAX)));
@@ -50,7 +50,11 @@ impl RenewIdentity {
             return Err(Refusal::invalid("csr", "a renewal needs a new key"));
         }
         if identity.next.as_ref().is_some_and(|next| next.key != self.new_key) {
-            lock_as_copied(state, &self.node, "two different keys asked to succeed one generation: the key was copied");
+            lock_as_copied(
+                state,
+                &self.node,
+                "two renewals of the same generation used different new keys: the key was copied",
+            );
             return Ok(0);
         }
         state.check_lasting_key(node, self.lasting_key)?;

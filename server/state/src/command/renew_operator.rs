@@ -20,10 +20,16 @@ impl RenewOperator {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { name, key } = self;
         if state.role_of_operator(&name, &key).is_none() {
-            let problem = "is not the one that this operator commands with; for another key: `muster operator add`";
+            let problem = "is not this user's registered key; to register another key, run `muster operator add`";
             return Err(Refusal::invalid("key", problem));
         }
-        state.event(false, Reason::OperatorRenewed, format!("operator {name} goes on with key {key}"), None, None);
+        state.event(
+            false,
+            Reason::OperatorRenewed,
+            format!("the certificate of user {name} was renewed for key {key}"),
+            None,
+            None,
+        );
         state.changes.push(Change::Fleet);
         Ok(())
     }

@@ -27,12 +27,12 @@ impl ReplaceCertificateKey {
             control_plane && !node.steps.is_empty() && !node.has_joined()
         };
         if let Some(node) = state.nodes_of(&self.cluster).find(joins) {
-            let problem = "a control plane joins with the present certificate key".into();
+            let problem = "a control plane is joining with the current certificate key".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         if state.is_line_for_a_control_plane_out(&self.cluster, context.now_ms) {
             let problem =
-                "a join line with the present certificate key was printed, and is good until its token runs out";
+                "a join command with the current certificate key was issued and is valid until its token expires";
             return Err(Refusal::invalid("certificate_key", problem));
         }
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {

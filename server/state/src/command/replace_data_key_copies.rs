@@ -22,13 +22,16 @@ pub struct ReplaceDataKeyCopies {
 impl ReplaceDataKeyCopies {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { server, keys } = self;
-        let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet("the fleet is not founded yet".into())) };
+        let Some(fleet) = &mut state.fleet else {
+            return Err(Refusal::Fleet("the fleet is not initialised yet".into()));
+        };
         if !fleet.epochs.keys().eq(keys.keys()) {
-            let problem = format!("the epochs are {:?} by now, the keys are of {:?}", fleet.epochs.keys(), keys.keys());
+            let problem =
+                format!("the current epochs are {:?}, but the keys are for {:?}", fleet.epochs.keys(), keys.keys());
             return Err(Refusal::Epoch(problem));
         }
         if fleet.epochs.values().any(|copies| !copies.contains_key(&server)) {
-            return Err(Refusal::Epoch(format!("server {server} has no data keys whose copies could be replaced")));
+            return Err(Refusal::Epoch(format!("server {server} has no data key copies to replace")));
         }
         keys.values().try_for_each(check_copy)?;
         for (copies, (_, copy)) in fleet.epochs.values_mut().zip(keys) {

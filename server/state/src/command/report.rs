@@ -173,7 +173,7 @@ fn tell_end(state: &mut State, job: &Job) {
     if job.state == JobState::Failed {
         state.node_event(true, Reason::JobFailed, format!("{id} ({kind}) failed: {}", evidence.message), node);
     } else {
-        state.node_event(false, Reason::JobDone, format!("{id} ({kind}) is done after {} ms", job.elapsed_ms), node);
+        state.node_event(false, Reason::JobDone, format!("{id} ({kind}) completed in {} ms", job.elapsed_ms), node);
     }
 }
 

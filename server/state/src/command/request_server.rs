@@ -69,7 +69,8 @@ impl RequestServer {
             // Both keys are generated together, so a mismatch means that part of a data directory
             // was replaced.
             _ if server.sealing_key != self.sealing_key => {
-                let problem = "it asked before with another sealing key; remove it and join with new keys".into();
+                let problem =
+                    "its earlier join request had a different sealing key; remove it and join with new keys".into();
                 return Err(Refusal::ServerStanding { server: id, problem });
             }
             // A member records its own addresses and version when it starts.
@@ -94,7 +95,7 @@ impl RequestServer {
         let token = self.check_token(state, context)?;
         let waiting = state.servers_that_are(ServerStanding::Pending).count();
         if waiting >= limits::PENDING_SERVERS_MAX {
-            let what = "servers that wait for approval".into();
+            let what = "servers pending approval".into();
             return Err(Refusal::Full { what, limit: limits::PENDING_SERVERS_MAX as u64 });
         }
         let living = state.servers.values().filter(|server| !server.standing.is_removed()).count();
@@ -108,7 +109,8 @@ impl RequestServer {
         state.last_server = id;
         let record = self.record(context, id, token);
         let text = format!(
-            "server {id} at {} asks to join with key {}; compare it, then `muster server approve {id} --fingerprint …`",
+            "server {id} at {} requests to join with key {}; verify the key, then run `muster server approve {id} \
+             --fingerprint …`",
             record.address, record.key
         );
         state.servers.insert(id, record);

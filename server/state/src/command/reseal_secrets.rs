@@ -31,14 +31,14 @@ pub struct Resealed {
 
 impl ResealSecrets {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not founded yet".into())) };
+        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not initialised yet".into())) };
         if self.secrets.len() > limits::RESEALED_MAX {
-            return Err(Refusal::full("secrets of one command", limits::RESEALED_MAX));
+            return Err(Refusal::full("secrets per command", limits::RESEALED_MAX));
         }
         let epoch = fleet.epoch;
         if let Some(late) = self.secrets.iter().find(|resealed| resealed.secret.sealed.epoch != epoch) {
             let problem =
-                format!("data key {epoch} seals now, {} was sealed with {}", late.name, late.secret.sealed.epoch);
+                format!("data key {epoch} is current, but {} was sealed with {}", late.name, late.secret.sealed.epoch);
             return Err(Refusal::Epoch(problem));
         }
         let mut replaced = 0;

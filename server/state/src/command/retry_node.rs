@@ -28,11 +28,11 @@ impl RetryNode {
             return Ok(());
         }
         let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) else {
-            let problem = format!("it has not failed, and goes on by itself: {}", node.message);
+            let problem = format!("it has not failed and needs no retry: {}", node.message);
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         };
         if self.automatic && (failure.retry_at_ms == 0 || context.now_ms < failure.retry_at_ms) {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: "it is not time to retry".into() });
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: "no automatic retry is due".into() });
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.failure = None;
@@ -50,8 +50,8 @@ impl RetryNode {
             node.failures = if self.automatic { node.failures } else { 0 };
         }
         self.carry_init_permit(state);
-        let who = if self.automatic { "after its pause" } else { "by an operator" };
-        state.node_event(false, Reason::NodeRetried, format!("a new attempt starts {who}"), &self.node);
+        let who = if self.automatic { "after the backoff" } else { "at a user's request" };
+        state.node_event(false, Reason::NodeRetried, format!("starting a new attempt {who}"), &self.node);
         state.touch(&self.node);
         Ok(())
     }

@@ -32,7 +32,7 @@ impl RevokeOperator {
         }
         if state.are_last_administrators(|name| operators.contains(name)) {
             let problem =
-                "is the last administrator, or ends the last ones; add another one first: `muster operator add`";
+                "revoking it would remove the last administrator; add another one first with `muster operator add`";
             return Err(Refusal::invalid("operator", problem));
         }
         operators.iter().for_each(|name| state.revoke_operator(name, context));
@@ -82,7 +82,7 @@ impl State {
             return;
         };
         operator.revoked_ms = Some(context.now_ms);
-        let text = format!("operator {name} was revoked: key {} commands nothing any more", operator.key);
+        let text = format!("user {name} was revoked: key {} is no longer accepted", operator.key);
         self.event(true, Reason::OperatorRevoked, text, None, None);
         self.changes.push(Change::Fleet);
     }

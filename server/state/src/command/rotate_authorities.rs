@@ -30,14 +30,14 @@ impl RotateAuthorities {
         state.check_sealed(keys.values())?;
         let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet("there is no fleet yet".into())) };
         if fleet.former.is_some() {
-            let problem = "its authorities are being exchanged already; `muster authority finish` comes first";
+            let problem = "a CA rotation is already in progress; run `muster authority finish` first";
             return Err(Refusal::Fleet(problem.into()));
         }
         let follows = |(role, key): (&String, &SealedSecret)| {
             keys.get(role).is_some_and(|next| next.revision == key.revision + 1)
         };
         if keys.len() != fleet.keys.len() || !fleet.keys.iter().all(follows) {
-            return Err(Refusal::Fleet("its authorities have changed meanwhile; try again".into()));
+            return Err(Refusal::Fleet("the fleet's CAs changed concurrently; try again".into()));
         }
         let root = std::mem::replace(&mut fleet.root, root);
         let intermediates = std::mem::replace(&mut fleet.intermediates, intermediates);
@@ -49,7 +49,7 @@ impl RotateAuthorities {
             // This also notifies the machines' streams.
             state.changes.push(Change::Server(server.id));
         }
-        let text = "the fleet has new authorities; machines, servers and operators that call take them over".into();
+        let text = "the fleet has new CAs; machines, servers and users switch to them when they next connect".into();
         state.event(true, Reason::AuthoritiesRotated, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())

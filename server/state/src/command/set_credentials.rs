@@ -20,7 +20,8 @@ impl SetCredentials {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         if cluster.origin != Origin::Imported {
-            let problem = "Muster made this cluster, and certifies itself with its authority";
+            let problem =
+                "is not needed: Muster created this cluster and issues its own certificate with the cluster's CA";
             return Err(Refusal::invalid("kubeconfig", problem));
         }
         let now = cluster.credentials.as_ref().map_or(0, |credentials| credentials.secret.revision);
@@ -33,7 +34,7 @@ impl SetCredentials {
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
             cluster.credentials = Some(self.credentials);
         }
-        let text = "the credentials for its API were replaced".into();
+        let text = "the cluster's API credentials were replaced".into();
         state.event(false, Reason::CredentialsReplaced, text, Some(self.cluster.clone()), None);
         state.touch_cluster(&self.cluster);
         Ok(())
@@ -46,7 +47,7 @@ pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
     if texts.iter().any(|text| text.len() > limits::CLAIM_MAX)
         || credentials.secret.sealed.bytes.0.len() > limits::CREDENTIALS_MAX
     {
-        return Err(Refusal::invalid("kubeconfig", "it is longer than any that has one server and one user"));
+        return Err(Refusal::invalid("kubeconfig", "is too large for a kubeconfig with one server and one user"));
     }
     Ok(())
 }

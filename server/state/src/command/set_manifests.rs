@@ -33,7 +33,7 @@ impl SetManifests {
         if files.len() > limits::MANIFEST_FILES_MAX || files.iter().any(|name| name.len() > limits::CLAIM_MAX) {
             return Err(Refusal::invalid("spec.manifests", "too many files, or a name that is too long"));
         }
-        let text = format!("its manifests have changed: {objects} objects in {} files", files.len());
+        let text = format!("the cluster's manifests changed: {objects} objects in {} files", files.len());
         let manifests =
             Manifests { files, objects, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
         if let Some(cluster) = state.clusters.get_mut(&id) {

@@ -23,7 +23,7 @@ impl StartEpoch {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { epoch, keys } = self;
         let holders = state.epoch_holders();
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not founded yet".into())) };
+        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not initialised yet".into())) };
         if Some(epoch) != fleet.epoch.checked_add(1) {
             let problem = format!("epoch {} is in use, so {epoch} is not the next", fleet.epoch);
             return Err(Refusal::Epoch(problem));
@@ -31,7 +31,8 @@ impl StartEpoch {
         // The recipients must be exactly the current key holders. A missing voter could never
         // decrypt a secret again, and an extra server could decrypt all of them.
         if keys.keys().copied().collect::<BTreeSet<_>>() != holders || keys.is_empty() {
-            let problem = format!("the voters are {holders:?} by now, the new data key was made for {:?}", keys.keys());
+            let problem =
+                format!("the current voters are {holders:?}, but the new data key was sealed for {:?}", keys.keys());
             return Err(Refusal::Epoch(problem));
         }
         keys.values().try_for_each(check_copy)?;
@@ -48,7 +49,13 @@ impl StartEpoch {
             fleet.epochs.insert(epoch, keys);
             fleet.epoch = epoch;
         }
-        state.event(false, Reason::EpochStarted, format!("secrets are sealed with data key {epoch} now"), None, None);
+        state.event(
+            false,
+            Reason::EpochStarted,
+            format!("new secrets are now sealed with data key {epoch}"),
+            None,
+            None,
+        );
         state.changes.push(Change::Fleet);
         Ok(())
     }

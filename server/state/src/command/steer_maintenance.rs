@@ -17,13 +17,13 @@ pub struct SteerMaintenance {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
 pub enum Steering {
     /// Starts no new work. Nodes whose maintenance has begun complete it.
-    #[strum(serialize = "pause of the maintenance")]
+    #[strum(serialize = "maintenance pause")]
     Pause,
     /// Ends a user's pause and all safety pauses.
-    #[strum(serialize = "end of the pause")]
+    #[strum(serialize = "maintenance resumption")]
     Resume,
     /// Stops the upgrade in its current state.
-    #[strum(serialize = "cancellation of the upgrade")]
+    #[strum(serialize = "upgrade cancellation")]
     CancelUpgrade,
 }
 
@@ -39,19 +39,21 @@ impl SteerMaintenance {
         let (reason, text) = match self.steering {
             Steering::Pause if record.paused => return Ok(()),
             Steering::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
-            Steering::Pause => {
-                (Reason::MaintenancePaused, "no further machine is upgraded, rebooted or drained".into())
-            }
+            Steering::Pause => (
+                Reason::MaintenancePaused,
+                "maintenance is paused: no further machine is upgraded, rebooted or drained".into(),
+            ),
             Steering::Resume => {
                 record.safety_pauses.clear();
-                (Reason::MaintenanceResumed, "maintenance goes on".into())
+                (Reason::MaintenanceResumed, "maintenance was resumed".into())
             }
             Steering::CancelUpgrade => {
                 let Some(upgrade) = record.running_mut() else {
                     return Err(Refusal::invalid("cluster", "is not being upgraded"));
                 };
                 (upgrade.ended_ms, upgrade.cancelled) = (context.now_ms, true);
-                let text = format!("the upgrade to {} was cancelled; each machine keeps what it has", upgrade.to());
+                let text =
+                    format!("the upgrade to {} was cancelled; each machine keeps its current version", upgrade.to());
                 (Reason::ClusterUpgradeEnded, text)
             }
         };

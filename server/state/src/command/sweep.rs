@@ -37,7 +37,7 @@ impl Sweep {
             || is_return_due(state, now_ms)
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "all commands have one shape")]
+    #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let now_ms = context.now_ms;
         if !Self::is_due(state, now_ms) {
@@ -55,7 +55,12 @@ impl Sweep {
         let stale: Vec<NodeId> =
             state.nodes.values().filter(|node| has_waited(node, now_ms)).map(|node| node.id.clone()).collect();
         for id in stale {
-            state.queue_event(false, Reason::QueueEntryExpired, "its machine has gone".into(), &id);
+            state.queue_event(
+                false,
+                Reason::QueueEntryExpired,
+                "the pending machine is no longer reachable".into(),
+                &id,
+            );
             state.take_node(&id);
             state.changes.push(Change::Node(id));
         }
@@ -93,14 +98,14 @@ fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
 }
 
 fn cancel_expired_orders(state: &mut State, now_ms: u64) {
-    let why = "its machine was away for an hour";
+    let why = "the machine was disconnected for an hour";
     let mut away = Vec::new();
     for node in state.nodes.values_mut().filter(|node| node.jobs.iter().any(has_expired(node, now_ms))) {
         node.withdraw_jobs(has_expired(node, now_ms), why, now_ms);
         away.push(node.id.clone());
     }
     for id in away {
-        state.node_event(true, Reason::JobCancelled, format!("jobs that had not begun are cancelled: {why}"), &id);
+        state.node_event(true, Reason::JobCancelled, format!("jobs that had not started were cancelled: {why}"), &id);
         state.touch(&id);
     }
 }
@@ -110,7 +115,7 @@ fn sweep_servers(state: &mut State, now_ms: u64) {
     let stale: Vec<u64> =
         state.servers.values().filter(|server| has_server_waited(server, now_ms)).map(|server| server.id).collect();
     for id in stale {
-        state.server_event(false, Reason::ServerRequestExpired, format!("server {id} has not asked for too long"), id);
+        state.server_event(false, Reason::ServerRequestExpired, format!("the join request of server {id} expired"), id);
         state.servers.remove(&id);
         state.changes.push(Change::Server(id));
     }

@@ -23,7 +23,7 @@ impl UnlockNode {
             node.identity.next.take_if(|next| next.certificate.is_none());
             led_cluster(node)
         })?;
-        state.node_event(false, Reason::NodeUnlocked, "unlocked by an operator".into(), &self.node);
+        state.node_event(false, Reason::NodeUnlocked, "unlocked by a user".into(), &self.node);
         state.touch(&self.node);
         cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(())

@@ -75,7 +75,7 @@ impl UpdateCluster {
             && !self.endpoint_confirmed
         {
             let problem =
-                format!("is {:?}, and the cluster does not say that it has moved", cluster.spec.kubernetes.endpoint);
+                format!("is {:?}, and the cluster has not confirmed a new endpoint", cluster.spec.kubernetes.endpoint);
             return Err(Refusal::invalid("spec.kubernetes.endpoint", problem));
         }
         check_roles(&self.spec, &cluster.workers_only)?;
@@ -109,7 +109,7 @@ fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeNa
     let mut revoked = Vec::new();
     for token in of_cluster.filter(|token| token.standing(context.now_ms) == TokenStanding::Live) {
         let Some(name) = token.node_name.as_ref().filter(|name| names.contains(*name)) else { continue };
-        revoked.push(format!("token {} was revoked: the cluster file does not name {name} any more", token.id));
+        revoked.push(format!("token {} was revoked: the cluster file no longer lists {name}", token.id));
         token.revoked_ms = Some(context.now_ms);
     }
     for text in revoked {
@@ -132,13 +132,14 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
         ("spec.kubernetes.dnsDomain", &was_domain, &domain, initialised),
     ];
     if initialised && old.csr_approval().is_musters() != new.csr_approval().is_musters() {
-        let problem = "can't be changed once the cluster has a control plane: that is when the cluster's own approval is taken away";
+        let problem = "can't be changed once the cluster has a control plane: the built-in CSR approval is configured at \
+             that point";
         return Err(Refusal::invalid("spec.kubernetes.csrApproval", problem));
     }
     let (was_closed, is_closed) = (old.has_closed_cluster_info(), new.has_closed_cluster_info());
     if initialised && was_closed && !is_closed {
         let problem =
-            "is closed and is not opened again by Muster; `kubeadm init phase bootstrap-token` on a control plane does";
+            "is closed and Muster cannot reopen it; run `kubeadm init phase bootstrap-token` on a control plane";
         return Err(Refusal::invalid("spec.kubernetes.clusterInfo", problem));
     }
     for (field, was, is, is_frozen) in frozen {

@@ -52,7 +52,7 @@ impl UpgradeCluster {
             ended_ms: 0,
             cancelled: false,
         };
-        let text = format!("Kubernetes is upgraded from {} to {}", upgrade.from, upgrade.to());
+        let text = format!("upgrading Kubernetes from {} to {}", upgrade.from, upgrade.to());
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.maintenance.upgrade = Some(upgrade);
         }
@@ -68,7 +68,7 @@ impl UpgradeCluster {
             return Err(Refusal::Exists { kind: "an upgrade to".into(), name: upgrade.to().to_owned() });
         }
         if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
-            return Err(Refusal::invalid("releases", format!("name 1 to {} versions", limits::RELEASES_MAX)));
+            return Err(Refusal::invalid("releases", format!("must list 1 to {} versions", limits::RELEASES_MAX)));
         }
         if let Some(fault) = self.releases.iter().flat_map(Release::faults).next() {
             return Err(Refusal::invalid("releases", fault));
@@ -79,7 +79,7 @@ impl UpgradeCluster {
                 || node.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Upgrade && it.is_at_work())
         };
         state.nodes_of(&self.cluster).find(is_at_work).map_or(Ok(()), |node| {
-            let problem = format!("{} is still at a job of the upgrade that was cancelled", node.label());
+            let problem = format!("{} is still running a job of the cancelled upgrade", node.label());
             Err(Refusal::WrongPhase { phase: node.phase, problem })
         })
     }

@@ -64,21 +64,21 @@ impl State {
                 return self.of_join_command(cluster, token, (*role, name), (uid, claim), now_ms);
             }
             Purpose::JoinCommand(_) | Purpose::FileJoinCommand(_, None) => {
-                let why = "it comes from a printed join line without a node name, which stands for no machine that Muster knows";
+                let why = "it comes from a join command without a node name, so Muster cannot match it to a machine";
                 return Judgement::of(CsrDecision::Wait(why.into()));
             }
         };
         let Some(node) = self.nodes.get(id) else {
-            return Judgement::of(deny(format!("the machine of bootstrap token {} is not known any more", token.id)));
+            return Judgement::of(deny(format!("the machine of bootstrap token {} is no longer known", token.id)));
         };
         let about = |decision| Judgement::about(node, Some(&token.id), decision);
         let Some(place) = node.placement().filter(|place| place.cluster == cluster.id) else {
-            return about(deny(format!("the machine of bootstrap token {} was not admitted", token.id)));
+            return about(deny(format!("the machine of bootstrap token {} was not approved", token.id)));
         };
         if token.kubelet_certificates.is_some() {
             let name = &place.name;
             return about(deny(format!(
-                "Muster issues the kubelet certificate of {name}, so its token may request none"
+                "Muster issues the kubelet certificate of {name}, so its token must not request one"
             )));
         }
         if node.requests.iter().any(|seen| seen.token.as_ref() == Some(&token.id) && seen.uid != uid) {
@@ -121,7 +121,9 @@ impl State {
         // A machine that uses a join command does not report its progress.
         let request = Request { token, seen, now_ms, kubelet_has_started: true };
         if !request.token_is_valid() {
-            return about(deny(format!("bootstrap token {id} of the join line for {name} has ended")));
+            return about(deny(format!(
+                "bootstrap token {id} of the join command for {name} has expired or was revoked"
+            )));
         }
         if let Some(holder) = self.node_named(&cluster.id, name) {
             return about(deny(format!(
@@ -179,7 +181,7 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
     if node.locked.is_some() {
         Some(format!("node {} is locked", node.label()))
     } else if node.bootstrap_token.as_ref() != Some(token) || !request.token_is_valid() {
-        Some(format!("bootstrap token {token} is not, or no longer, the one that node {} joins with", node.label()))
+        Some(format!("bootstrap token {token} is not the current token of node {}", node.label()))
     } else if !node.is_proven() || node.steps.is_empty() || node.has_joined() {
         Some(format!("node {} is not joining now", node.label()))
     } else {
@@ -198,20 +200,20 @@ fn why_not_a_kubelets(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, 
 /// of `groups`, or `None` if it matches.
 fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
-        return Some("it holds no certificate request that can be read".into());
+        return Some("its PKCS#10 request is unreadable".into());
     };
     let user = format!("{NODE_USER}{name}");
     let groups: BTreeSet<&str> = groups.iter().copied().chain(["system:authenticated"]).collect();
     if claim.signer != CLIENT_SIGNER {
         Some(format!("its signer is {:?}, not {CLIENT_SIGNER}", claim.signer))
     } else if !claim.groups.iter().map(String::as_str).eq(groups) {
-        Some("its requester is in other groups than who may ask for this".into())
+        Some("its requester has unexpected groups".into())
     } else if !are_usages(claim, "client auth") {
         Some("its usages are not those of a kubelet's client certificate".into())
     } else if !is_subject(content, &user) {
         Some(format!("its subject is not {user} in {NODES}"))
     } else if !content.dns_names.is_empty() || !content.addresses.is_empty() || !content.others.is_empty() {
-        Some("it asks for more than a name".into())
+        Some("it requests alternative names or other extensions".into())
     } else {
         None
     }
@@ -219,17 +221,17 @@ fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<St
 
 fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecision {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
-        return deny("it holds no certificate request that can be read");
+        return deny("its PKCS#10 request is unreadable");
     };
     let user = format!("{NODE_USER}{}", place.name);
     if !claim.groups.contains(NODES) || !is_subject(content, &user) {
         return deny(format!("its subject or its requester is not {user} in {NODES}"));
     }
     if !are_usages(claim, "server auth") || !content.others.is_empty() {
-        return deny("it asks for more than a kubelet's server needs");
+        return deny("it requests more than a kubelet serving certificate needs");
     }
     if content.dns_names.is_empty() && content.addresses.is_empty() {
-        return deny("it asks for no name");
+        return deny("it has no DNS name or IP address");
     }
     if let Err(problem) = cluster.spec.check_name_for(place.role, &place.name) {
         return deny(problem);

@@ -64,9 +64,9 @@ impl Request<'_> {
         let hold = self.next_state(cluster.spec.csr_approval() == CsrApproval::Strict);
         let why = match hold {
             Hold::NotHeld | Hold::Approved => return Judgement { hold, ..approved },
-            Hold::AwaitingKubelet => "its machine has not said yet that its kubelet starts",
-            Hold::GracePeriod => "its token is about to be ended",
-            Hold::TokenRevoked => "its token must be gone, and forgotten by all API servers",
+            Hold::AwaitingKubelet => "its machine has not yet reported that its kubelet is starting",
+            Hold::GracePeriod => "its token is about to be revoked",
+            Hold::TokenRevoked => "its token must first be deleted and expire from all API server caches",
         };
         Judgement { decision: CsrDecision::Hold(why.to_owned()), hold, ..approved }
     }

@@ -90,7 +90,7 @@ impl State {
             turn.boot_id = None;
         }
         node.placement().map(|place| place.cluster.clone()).iter().for_each(|cluster| self.note_moved(cluster));
-        self.node_event(false, Reason::NodeRetried, "the job that failed runs again; nothing is reset".into(), id);
+        self.node_event(false, Reason::NodeRetried, "retrying the failed job; nothing is reset".into(), id);
         self.touch(id);
     }
 
@@ -159,7 +159,7 @@ impl State {
         let Some(left) = left else { return };
         turn.drained_ms = if left.pods == 0 { now_ms } else { 0 };
         if left.pods > 0 {
-            let own = format!("{} of its Pods still to leave", left.pods);
+            let own = format!("{} of its Pods still to be evicted", left.pods);
             turn.waits_for = limits::clip(&format!("{own}: {}", left.waits_for));
             if turn.is_slow(now_ms) && !std::mem::replace(&mut turn.wait_told, true) {
                 let text = turn.waits_for.clone();
@@ -167,7 +167,7 @@ impl State {
             }
         } else if turn.purpose == Purpose::Drain {
             turn.enter(Step::Held, now_ms);
-            self.node_event(false, Reason::MaintenanceEnded, "it is drained, and stays cordoned".into(), id);
+            self.node_event(false, Reason::MaintenanceEnded, "the node is drained and stays cordoned".into(), id);
         } else {
             turn.enter(Step::Drained, now_ms);
         }
@@ -182,8 +182,9 @@ impl State {
         self.changes.push(Change::Node(id.clone()));
         turn.round_ms = now_ms;
         let Some(is_cordoned) = lifted else { return };
-        let cordon = if is_cordoned { "somebody else has cordoned it, and that stays" } else { "it is uncordoned" };
-        let text = format!("its {} is over after {} s: {cordon}", turn.purpose, (now_ms - turn.began_ms) / 1000);
+        let cordon =
+            if is_cordoned { "it stays cordoned because someone else cordoned it" } else { "it is uncordoned" };
+        let text = format!("its {} finished after {} s: {cordon}", turn.purpose, (now_ms - turn.began_ms) / 1000);
         own.last = own.turn.take();
         self.node_event(is_cordoned, Reason::MaintenanceEnded, text, id);
     }
@@ -216,7 +217,7 @@ impl State {
         };
         for node in self.nodes.values_mut().filter(has_work) {
             node.maintenance.asked = None;
-            node.hold("the records show the past", self.now_ms);
+            node.hold("the records may be out of date", self.now_ms);
             self.changes.push(Change::Node(node.id.clone()));
         }
     }
@@ -237,7 +238,7 @@ impl State {
         if let Some(upgrade) = cluster.and_then(|cluster| cluster.maintenance.running()).filter(|_| is_upgrade) {
             if !node.runs_at_least(muster_cluster::release::Numbers::of(upgrade.version())) {
                 let runs = claim::word(node.preflight.as_ref().map_or("", |report| &report.kubelet_version));
-                let why = format!("it came back with {runs}: have it boot an image with {}", upgrade.version());
+                let why = format!("it came back with {runs}: boot it from an image with {}", upgrade.version());
                 return self.fail_maintenance(id, &why);
             }
             node.note_done(upgrade.run, JobKind::UpgradeKubelet);

@@ -142,11 +142,11 @@ impl TokenDifference {
     #[must_use]
     pub fn sentence(self) -> &'static str {
         match self {
-            Self::Missing => "it is gone from the cluster",
-            Self::Foreign => "a Secret of its name is in the cluster that is none of Muster's",
+            Self::Missing => "its Secret is missing from the cluster",
+            Self::Foreign => "a Secret with its name exists, but Muster did not create it",
             Self::Unsigned => "it is not signed in cluster-info: does the controller manager run bootstrapsigner?",
-            Self::Unreadable => "it is not known to be signed, because the link can't read cluster-info",
-            Self::LeftOver => "it was still in the cluster and has been deleted now",
+            Self::Unreadable => "its signature cannot be verified, because Muster cannot read cluster-info",
+            Self::LeftOver => "its Secret was still in the cluster and has now been deleted",
         }
     }
 }

@@ -189,7 +189,7 @@ impl Node {
         for at in 0..self.jobs.len() {
             let before = self.jobs[at].after.as_ref().and_then(|id| self.job(id));
             let lost = before.filter(|before| matches!(before.state, JobState::Failed | JobState::Cancelled));
-            if let Some(why) = lost.map(|lost| format!("it came after {}, which did not succeed", lost.id))
+            if let Some(why) = lost.map(|lost| format!("it depends on {}, which did not succeed", lost.id))
                 && self.jobs[at].is_open()
             {
                 self.jobs[at].cancel(&why, now_ms);

@@ -20,7 +20,7 @@ fn replacing_control_plane_requires_etcd_member_removal() {
     for (members, problem) in [
         // Cases: no observation, a member with its address, a member with its name at another
         // address, and no member.
-        (vec![], "may hold an etcd member"),
+        (vec![], "may have an etcd member"),
         (vec![voter("a", 1), voter("b", 2)], "muster etcd remove c1 b"),
         (
             vec![

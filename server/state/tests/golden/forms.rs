@@ -72,10 +72,7 @@ impl Prober {
     fn put(&mut self, whole: &mut Value, place: &str, stranger: Value, must_be_refused: bool) {
         let there = std::mem::replace(whole.pointer_mut(place).expect("it is there"), stranger);
         let refused = (self.refuses)(whole);
-        assert!(
-            refused.is_some() || !must_be_refused,
-            "{place:?} takes a field that it does not know: deny_unknown_fields"
-        );
+        assert!(refused.is_some() || !must_be_refused, "{place:?} accepts an unknown field; add deny_unknown_fields");
         let expected = refused.as_deref().and_then(|words| words.split_once(&format!("`{STRANGER}`, expected ")));
         self.expected.extend(expected.map(|(_, words)| words.split(" at line").next().unwrap_or(words).to_owned()));
         *whole.pointer_mut(place).expect("it is there") = there;
@@ -116,8 +113,8 @@ fn stored_types_keep_their_fields_and_reject_unknown_ones() {
     let new: Vec<&str> = forms.lines().filter(|line| !kept.lines().any(|old| old == *line)).collect();
     assert!(
         forms == kept,
-        "a stored type has other fields or variants than before:\n{}\nServers of an earlier revision work beside this one: see \"What is \
-         stored\" in CONTRIBUTING.md",
+        "the fields or variants of a stored type have changed:\n{}\nOlder servers must be able to run alongside \
+         this one: see \"What is stored\" in CONTRIBUTING.md",
         new.join("\n")
     );
 }

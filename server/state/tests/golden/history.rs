@@ -106,8 +106,9 @@ fn replay(history: &str, state: State, version: Version) {
             assert_eq!(
                 replayed.hash(),
                 rest,
-                "version {version}, line {number}: one of the {HASHED_EVERY} commands before does or answers something else than it did, or says \
-                 it in other words, or servers hash the state in another way. Servers of an earlier revision work beside this one: see \"What is stored\" in CONTRIBUTING.md"
+                "version {version}, line {number}: one of the {HASHED_EVERY} preceding commands changed its \
+                 effect, reply or message text, or the state hash changed. Older servers must be able to run \
+                 alongside this one: see \"What is stored\" in CONTRIBUTING.md"
             );
             continue;
         }
@@ -115,5 +116,5 @@ fn replay(history: &str, state: State, version: Version) {
         names.insert(command.command.name());
         replayed.apply(Stamp { now_ms: first.parse().expect("a time") }, command);
     }
-    assert!(names.len() > 30, "a history of little: {names:?}");
+    assert!(names.len() > 30, "the history covers too few commands: {names:?}");
 }

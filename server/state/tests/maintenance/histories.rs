@@ -160,19 +160,34 @@ impl History {
     /// Asserts the invariants that must hold before a machine gets a job.
     fn check_job(&self, at: usize, kind: JobKind) {
         let (view, machine) = (&self.view, &self.view.machines[at]);
-        assert!(machine.able && machine.job.is_none() && !machine.failed, "{kind} for one that can't do it");
+        assert!(
+            machine.able && machine.job.is_none() && !machine.failed,
+            "{kind} was assigned to a machine that cannot run it"
+        );
         if machine.control_plane && kind != JobKind::FetchPrograms {
             let others = view.machines.iter().enumerate().filter(|(other, it)| *other != at && it.control_plane);
-            assert!(others.into_iter().all(|(_, it)| it.able && !is_stopped(it)), "two members of etcd at once");
-            assert!(!self.has_other_work, "a member of etcd beside a join");
-            assert!(kind != JobKind::Reboot || machine.others_answer, "a reboot without a look at etcd");
+            assert!(
+                others.into_iter().all(|(_, it)| it.able && !is_stopped(it)),
+                "two etcd members are stopped at once"
+            );
+            assert!(!self.has_other_work, "an etcd member is stopped during a join");
+            assert!(
+                kind != JobKind::Reboot || machine.others_answer,
+                "a control plane reboots without an etcd health check"
+            );
         }
         let has_failure = view.machines.iter().any(|it| it.failed);
         if matches!(kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane) {
-            assert!(view.has_snapshot && !machine.needs.fetch, "stopped without a snapshot or its programs");
-            assert!(!view.paused && view.in_hours && !has_failure, "a control plane at the wrong time");
+            assert!(view.has_snapshot && !machine.needs.fetch, "stopped without an etcd snapshot or its binaries");
+            assert!(
+                !view.paused && view.in_hours && !has_failure,
+                "a control plane is upgraded while maintenance is blocked"
+            );
             assert!(!machine.degraded, "a control plane is stopped in an unhealthy cluster");
-            assert!(kind == JobKind::UpgradeEtcd || self.etcd == Etcd::Fit, "etcd 3.6 without the step");
+            assert!(
+                kind == JobKind::UpgradeEtcd || self.etcd == Etcd::Fit,
+                "upgrade to etcd 3.6 without the intermediate version"
+            );
         } else if kind != JobKind::FetchPrograms {
             let (purpose, step) = machine.turn.expect("stopped without a turn");
             assert!(!machine.drained_long_ago, "stopped, and may have Pods again");
@@ -180,7 +195,10 @@ impl History {
             let pool = || view.machines.iter().filter(|it| it.pool == machine.pool);
             let is_tried = |it: &Machine| matches!(it.turn, Some((Purpose::Upgrade, Step::Working | Step::Returning)));
             let is_second = purpose == Purpose::Upgrade && step == Step::Drained && pool().any(is_tried);
-            assert!(!is_second || pool().any(|it| it.upgraded), "a wave before the first machine of its pool");
+            assert!(
+                !is_second || pool().any(|it| it.upgraded),
+                "a batch starts before the pool's first machine is upgraded"
+            );
         }
     }
 
@@ -211,7 +229,7 @@ impl History {
         match next {
             Move::Enter(stage) => {
                 let is_fetched = self.view.machines.iter().all(|it| !it.needs.fetch);
-                assert!(stage != Stage::Snapshot || is_fetched, "not all have their programs");
+                assert!(stage != Stage::Snapshot || is_fetched, "some machines have not fetched their binaries");
                 if stage == Stage::Fetch && self.view.etcd == Etcd::Old {
                     self.view.has_etcd_step = true;
                     self.view.machines.iter_mut().for_each(|it| it.needs.etcd = it.needs.control_plane);
@@ -219,7 +237,10 @@ impl History {
                 self.view.stage = Some(stage);
             }
             Move::EndVersion => {
-                assert!(self.view.machines.iter().all(|it| it.needs == Needs::default()), "an end with old machines");
+                assert!(
+                    self.view.machines.iter().all(|it| it.needs == Needs::default()),
+                    "the upgrade ended with outdated machines"
+                );
                 self.next_version();
             }
             Move::Open(at, kind) => {
@@ -271,7 +292,10 @@ impl History {
         let plan = self.plan();
         let has_work = |it: &Machine| is_in_turn(it) || it.asked.is_some() || (it.wants_reboot && it.turn.is_none());
         let has_work = self.view.stage.is_some() || self.view.machines.iter().any(has_work);
-        assert!(!has_work || !plan.moves.is_empty() || !plan.waits.is_empty(), "neither an end nor a reason");
+        assert!(
+            !has_work || !plan.moves.is_empty() || !plan.waits.is_empty(),
+            "work remains, but the plan has no move or wait reason"
+        );
         let made = if self.ends() { plan.moves.len() } else { self.below(1 + plan.moves.len() as u32) as usize };
         plan.moves[..made].iter().for_each(|next| self.make(*next));
         let has_round = plan.round && self.ends();
@@ -310,7 +334,7 @@ impl History {
             (0..self.view.machines.len()).for_each(|at| self.mend(at));
             !self.step()
         });
-        assert!(has_ended, "no end, though all is well: {:?}", self.plan());
+        assert!(has_ended, "maintenance did not finish although all faults are cleared: {:?}", self.plan());
     }
 }
 

@@ -191,7 +191,7 @@ impl World {
                 return;
             }
         }
-        panic!("the fleet does not come to rest: {:?}", next(&self.state));
+        panic!("the fleet does not converge: {:?}", next(&self.state));
     }
 
     fn waits_for_time(&self) -> bool {
@@ -243,7 +243,7 @@ impl World {
             }
             self.now_ms += 1_000;
         }
-        panic!("{id} never comes to {}", step.step_id());
+        panic!("{id} never reaches {}", step.step_id());
     }
 
     /// Reports `outcome` for a node's current step.

@@ -16,8 +16,8 @@ pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEn
     let before = state.clone();
     let applied = state.apply(stamp, envelope.clone());
     if applied.reply.is_err() {
-        assert!(applied.changes.is_empty(), "{envelope:?} was refused and woke somebody");
-        assert_eq!(traceless(&before), traceless(state), "{envelope:?} was refused and left a trace");
+        assert!(applied.changes.is_empty(), "{envelope:?} was rejected but notified watchers");
+        assert_eq!(traceless(&before), traceless(state), "{envelope:?} was rejected but changed the state");
     }
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_wakes(&before, state, &applied.changes, &envelope);
@@ -50,7 +50,12 @@ pub(crate) fn check(state: &State) {
     servers::check(state);
     for node in state.nodes.values() {
         let (phase, message) = state.phase_of(node);
-        assert_eq!((node.phase, &node.message), (phase, &message), "what is shown of {} is out of date", node.id);
+        assert_eq!(
+            (node.phase, &node.message),
+            (phase, &message),
+            "the cached phase or message of {} is stale",
+            node.id
+        );
         assert_eq!(node.timeline.last().map(|entry| entry.phase), Some(phase));
     }
     for cluster in state.clusters.values() {
@@ -66,7 +71,7 @@ pub(crate) fn check(state: &State) {
                 step.is_some_and(|step| state.may_run(node, step.kind))
             };
             let running = state.nodes_of(&cluster.id).filter(free).count();
-            assert!(running <= 1, "{running} nodes may run what permit {kind} guards");
+            assert!(running <= 1, "{running} nodes may run the step guarded by permit {kind}");
         }
         let snapshots = state.tasks(&cluster.id).filter(|(job, _)| job.is_open() && job.kind == JobKind::TakeSnapshot);
         assert!(snapshots.count() <= 1, "two snapshots are taken at once");
@@ -77,7 +82,7 @@ pub(crate) fn check(state: &State) {
 fn check_jobs(state: &State) {
     let mut unused: BTreeSet<JobId> = (1..=state.last_job).map(JobId::numbered).collect();
     for node in state.nodes.values() {
-        assert!(node.jobs.iter().all(|job| unused.remove(&job.id)), "a number was not given, or was given twice");
+        assert!(node.jobs.iter().all(|job| unused.remove(&job.id)), "a job number is unassigned or duplicated");
         assert!(node.jobs.iter().filter(|job| !job.is_open()).count() <= limits::ENDED_JOBS_KEPT);
         assert!(node.steps.iter().chain(&node.jobs).all(|job| job.node == node.id));
         for job in node.open_jobs() {
@@ -131,7 +136,7 @@ fn check_tokens(state: &State) {
         if lives {
             assert!(served.insert(owner), "{owner} has two live bootstrap tokens");
             let node = state.nodes.get(owner).expect("a live token belongs to a node");
-            assert_eq!(node.bootstrap_token.as_ref(), Some(&token.id), "a live token is forgotten by its node");
+            assert_eq!(node.bootstrap_token.as_ref(), Some(&token.id), "a node does not reference its live token");
             assert_eq!(node.placement().map(|place| &place.cluster), Some(&token.cluster));
         }
     }
@@ -185,14 +190,16 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &Com
         match (before.nodes.get(id), after.nodes.get(id)) {
             (Some(was), Some(is)) => {
                 assert!(is.revision >= was.revision);
-                assert!(woken || is.revision == was.revision, "{id} has a new revision and sleeps");
+                assert!(woken || is.revision == was.revision, "{id} has a new revision but no change notification");
                 let differs = told(before, was) != told(after, is);
                 assert!(
                     is.revision > was.revision || !differs,
-                    "{envelope:?} tells {id} something new without a revision"
+                    "{envelope:?} changed the instruction of {id} without a new revision"
                 );
             }
-            (None, Some(_)) | (Some(_), None) => assert!(woken, "{id} came or went and nobody wakes"),
+            (None, Some(_)) | (Some(_), None) => {
+                assert!(woken, "{id} was added or removed without a change notification")
+            }
             (None, None) => {}
         }
     }
@@ -204,11 +211,17 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &Com
         of_clusters.chain(state.server_tokens.keys()).cloned().collect()
     };
     for id in tokens(before).difference(&tokens(after)) {
-        assert!(changes.contains(&Change::TokenGone(id.clone())), "{envelope:?} forgets {id} and no watch hears of it");
+        assert!(
+            changes.contains(&Change::TokenGone(id.clone())),
+            "{envelope:?} deleted token {id} without a change notification"
+        );
     }
     let records =
         |state: &State| (state.clusters.clone(), state.enrolment_tokens.clone(), state.bootstrap_tokens.clone());
-    assert!(!changes.is_empty() || records(before) == records(after), "{envelope:?} changed records and nobody wakes");
+    assert!(
+        !changes.is_empty() || records(before) == records(after),
+        "{envelope:?} changed records without a change notification"
+    );
 }
 
 /// Checks that a permit changes its holder only for an allowed reason.

@@ -11,7 +11,7 @@ fn make(path: &Path) -> Result<(), Error> {
 }
 
 fn unwanted(_: &Path) -> Result<(), Error> {
-    panic!("a log that is there was made anew")
+    panic!("an existing log was recreated")
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn malformed_or_unsupported_marker_is_rejected() {
         (b"muster data x\n", "not a marker"),
         (NO_TEXT, "not a marker"),
         (b"muster data 2\nlog log-000001\nengine sled\n", "pre-release build (format 2)"),
-        (b"muster data 7\n", "format 7, this program knows 6"),
+        (b"muster data 7\n", "format 7, but this binary supports 6"),
         (b"muster data 6\n", "the log beside it is missing"),
     ];
     for (text, named) in cases {

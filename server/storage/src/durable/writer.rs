@@ -137,7 +137,7 @@ impl<B: Backend> Writer<B> {
                 self.log.purge(batch, point)?;
                 Ok(done)
             }
-            Operation::Read(..) => Err(Error::Rule("a read is no write".to_owned())),
+            Operation::Read(..) => Err(Error::Rule("a read cannot be part of a write batch".to_owned())),
         }
     }
 

@@ -75,5 +75,5 @@ fn copied_control_plane_hardware_does_not_imply_its_pool() -> Result<()> {
     let stranger = site.boot(site.machine("stranger")?.with_hardware_of(&site.control_plane), None)?;
     let entry = site.waiting(&stranger)?;
     ensure!(text(&entry, "next").ends_with("--pool POOL --beside"), "{entry}");
-    site.refused(&format!("node approve {} --beside --yes", text(&entry, "id")), "pool: is needed").map(drop)
+    site.refused(&format!("node approve {} --beside --yes", text(&entry, "id")), "pool: is required").map(drop)
 }

@@ -14,16 +14,15 @@ use super::{Site, text};
 fn cluster_deletion_restores_csr_approval_without_rollback_warning() -> Result<()> {
     let site = Site::new()?;
     let said = site.run("cluster delete prod --force --yes")?;
-    ensure!(said.contains("itself again") && !said.contains("reset"), "{said}");
+    ensure!(said.contains("certificate renewals was restored") && !said.contains("reset"), "{said}");
     site.waiting(&site.control_plane)?;
-    ensure!(!site.run("status")?.contains("back in time"));
+    ensure!(!site.run("status")?.contains("rolled back"));
     Ok(())
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()>
-{
+fn cluster_deletion_with_api_down_fails_and_prints_manual_command() -> Result<()> {
     let mut site = Site::new()?;
     site.control_plane.report_fault(&site.server, "ApiServerDown")?;
     site.control_plane.kill()?;
@@ -51,9 +50,9 @@ fn rolled_back_server_warns_when_forgotten_machine_connects() -> Result<()> {
     let worker = site.worker("w1")?;
     copy_while_off(&mut site, &snapshot, &data)?;
     let entry = site.waiting(&worker)?;
-    let doctor = site.refused("doctor", "gone back in time")?;
+    let doctor = site.refused("doctor", "data was rolled back")?;
     for said in [text(&entry, "message"), &site.run("status")?, &site.run("events")?, &site.log()] {
-        ensure!(said.contains("gone back in time"), "{said}\n{doctor}");
+        ensure!(said.contains("data was rolled back"), "{said}\n{doctor}");
     }
     Ok(())
 }

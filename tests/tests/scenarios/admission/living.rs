@@ -42,7 +42,10 @@ async fn removal_reason_is_hidden_from_machine_with_different_key() -> Result<()
     let told = format!("{:?}", Applicant::new("w1")?.enrol(&site, "").await?);
     ensure!(told.contains("compare the fingerprint") && !told.contains("unpaid"), "{told}");
     let listed = site.run("get nodes")?;
-    ensure!(listed.contains("a machine with its marks and another key was removed as w1 (unpaid)"), "{listed}");
+    ensure!(
+        listed.contains("a machine with the same hardware identifiers and another key was removed as w1 (unpaid)"),
+        "{listed}"
+    );
     Ok(())
 }
 
@@ -58,8 +61,8 @@ fn replacing_connected_node_requires_force_and_confirmation() -> Result<()> {
         text(&entry, "id"),
         other.fingerprint()?
     );
-    site.refused(&format!("{replace} --yes"), "w1 is attached")?;
-    site.refused(&format!("{replace} --force"), "Go on?")?;
+    site.refused(&format!("{replace} --yes"), "w1 is connected")?;
+    site.refused(&format!("{replace} --force"), "Continue?")?;
     site.run(&format!("{replace} --force --yes"))?;
     ensure!(site.ready("w1")?["id"] == entry["id"]);
     Ok(())
@@ -141,7 +144,7 @@ fn apply_reports_pool_mismatch_and_confirms_deleting_pool_with_token() -> Result
     let _worker = site.worker("w1")?;
     let today = site.file("today.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;
     let said = site.run(&format!("cluster apply -f {today}"))?;
-    ensure!(said.contains("listed in pool gpu, and stay in pool worker until they join anew): w1"), "{said}");
+    ensure!(said.contains("listed in pool gpu, and stay in pool worker until they rejoin): w1"), "{said}");
     site.token("--pool gpu")?;
     let apply = format!("cluster apply -f {}", site.file("yesterday.yaml", &prod().text())?);
     site.refused(&apply, "of pool gpu. Apply it?")?;

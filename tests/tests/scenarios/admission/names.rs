@@ -62,7 +62,7 @@ fn rack_is_admitted_by_approval_or_token_under_host_names() -> Result<()> {
     site.until("both are locked", |all| (all.iter().filter(|it| it["locked"] == true).count() == 2).then_some(()))?;
     site.run(&format!("operator add ann.miller --role look --to {}", site.home().join("ann").display()))?;
     site.run(&format!("get nodes --config {}", site.home().join("ann/config.toml").display()))?;
-    ensure!(site.run("server finish-upgrade")?.contains("nothing is to be finished"));
+    ensure!(site.run("server finish-upgrade")?.contains("no upgrade to finish"));
     an_entry_with_one_wrong_mark_is_named(&site)
 }
 
@@ -74,5 +74,5 @@ fn an_entry_with_one_wrong_mark_is_named(site: &Site) -> Result<()> {
     let why = "listed for w5, but not mac=52:54:00:ee:ee:ee";
     ensure!(site.run("get nodes")?.contains(why));
     site.refused("node approve --matching --yes", why)?;
-    site.refused("node approve --all --role worker --yes", "has a remark").map(drop)
+    site.refused("node approve --all --role worker --yes", "read its note").map(drop)
 }

@@ -90,7 +90,7 @@ fn token_rejection_reason_appears_in_get_and_describe() -> Result<()> {
     site.ready("w1")?;
     let unknown = format!("mst-aaaaaaaa-{}", "a".repeat(32));
     let cases = [
-        (&*spent, "has been used already"),
+        (&*spent, "has already been used"),
         (&second, "is for w1"),
         (&unknown, "aaaaaaaa is not known"),
         ("mst-cut", "malformed"),

@@ -92,7 +92,7 @@ fn workers_with_tpm_rejoin_automatically_after_power_cut() -> Result<()> {
         worker.machine.wait_log(WHILE, &["phase=WaitingForToken", "attempt=1"])?;
     }
     let status = server.done(&["status"])?;
-    ensure!(status.matches("20 machines are coming back by themselves").count() == 1, "{status}");
+    ensure!(status.matches("20 machines are rejoining automatically").count() == 1, "{status}");
     ensure!(rack.iter().all(|worker| worker.machine.rehearsed().is_empty()), "they wait for their control plane");
 
     control_plane.set_fault("")?;
@@ -135,14 +135,15 @@ fn agent_tolerates_hung_missing_locked_or_cleared_tpm() -> Result<()> {
         let node = worker.record(&server, is_attached)?;
         ensure!(has_lasting_key(&node) == has_key, "{node} {}", worker.machine.log());
     }
-    owned.machine.wait_log(SOON, &["owner's password", "tpm2_changeauth"])?;
+    owned.machine.wait_log(SOON, &["owner password", "tpm2_changeauth"])?;
 
     cleared.lose_power()?;
     // `TPM_CC_Clear`.
     cleared.tpm.administer(0x126, LOCKOUT, &[])?;
     cleared.run(&endpoint, None)?;
-    let lacks_key =
-        |node: &Value| node["message"].as_str().is_some_and(|text| text.contains("has not proved the lasting key"));
+    let lacks_key = |node: &Value| {
+        node["message"].as_str().is_some_and(|text| text.contains("has not proved that it holds the device key"))
+    };
     cleared.record(&server, |node| lacks_key(node) && has_lasting_key(node))?;
 
     hangs.record(&server, |node| node["phase"] == "PendingApproval" && !has_lasting_key(node))?;
@@ -174,7 +175,7 @@ fn tpm_key_is_created_early_and_required_for_renewal() -> Result<()> {
     clock.set(18 * 3600)?;
     server.kill_and_restart()?;
     worker.machine.run(&endpoint, None, &[])?;
-    worker.machine.wait_log(SOON, &["could not be renewed", "lasting key"])?;
+    worker.machine.wait_log(SOON, &["could not be renewed", "device key"])?;
     worker.run(&endpoint, None)?;
     worker.machine.wait_log(SOON, &["certificate renewed", "generation=2"]).context("with its TPM").map(drop)
 }

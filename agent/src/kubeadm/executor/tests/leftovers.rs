@@ -83,7 +83,7 @@ async fn truncated_kubelet_certificate_falls_back_to_previous_one() {
     }
     let host = with(&[(CURRENT, ""), ("/etc/kubernetes/bootstrap-kubelet.conf", "")]);
     Kubeadm::new(host.clone()).take_over().await;
-    assert!(!host.has(CURRENT), "the kubelet asks anew with its token");
+    assert!(!host.has(CURRENT), "the kubelet requests a new certificate with its token");
 }
 
 #[tokio::test]

@@ -38,10 +38,10 @@ fn assert_fails((ended, reboots): (Ended, usize), words: &str, expected: usize) 
 #[tokio::test(start_paused = true)]
 async fn reboot_is_issued_once_and_fails_if_machine_stays_up() {
     assert_eq!(reboot("b1\n", &Arc::default(), 1).await, (Ended::Stopped, 1));
-    assert_fails(reboot("", &Arc::default(), 1).await, "can't be told", 0);
+    assert_fails(reboot("", &Arc::default(), 1).await, "cannot detect a reboot", 0);
     assert_fails(
         reboot("b1", &Arc::new(FakeHost { missing: "systemctl", ..FakeHost::default() }), 3600).await,
-        "still runs",
+        "still running",
         1,
     );
     assert_fails(reboot("b1", &saying("systemctl reboot", 1, "Operation inhibited"), 1).await, "inhibited", 1);

@@ -96,6 +96,6 @@ fn option_without_effect_is_rejected() {
         let error = parse_line(&format!("muster {line} {option}")).unwrap_err().to_string();
         assert!(error.contains(&format!("does not accept this {}", option.split(' ').next().unwrap())), "{error}");
     }
-    assert!(parse_line("muster --cluster dev operator list").is_err(), "before the command too");
+    assert!(parse_line("muster --cluster dev operator list").is_err(), "also rejected before the subcommand");
     parse_line("muster --cluster prod cluster delete prod").unwrap();
 }

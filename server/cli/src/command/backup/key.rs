@@ -17,7 +17,7 @@ pub(super) struct NewKeyFile(Option<PathBuf>);
 impl NewKeyFile {
     pub(super) fn keep(mut self, console: &mut Console) {
         if let Some(path) = self.0.take() {
-            console.warn(&format!("made {}: without it the backup can't be opened by anybody", path.display()));
+            console.warn(&format!("created {}: the backup cannot be decrypted without this key", path.display()));
         }
     }
 }
@@ -58,11 +58,11 @@ fn given(args: &BackupKeyArgs, console: &mut Console, twice: bool) -> Result<Bac
 }
 
 fn asked(console: &mut Console, twice: bool) -> Result<BackupKey, Failure> {
-    let passphrase = console.secret("Passphrase of the backup: ").map_err(|failure| match failure.exit {
-        Exit::Usage => failure.with_next("name a file with --key-file or --passphrase-file"),
+    let passphrase = console.secret("Backup passphrase: ").map_err(|failure| match failure.exit {
+        Exit::Usage => failure.with_next("specify a file with --key-file or --passphrase-file"),
         _ => failure,
     })?;
-    if twice && *console.secret("The same again: ")? != *passphrase {
+    if twice && *console.secret("Repeat the passphrase: ")? != *passphrase {
         return Err(Failure::new(Exit::Invalid, "the two passphrases differ; nothing was done"));
     }
     BackupKey::of_passphrase(passphrase).map_err(|error| invalid(&error))

@@ -103,13 +103,13 @@ async fn backup_is_private_and_verifies_with_its_key() {
     assert_eq!(desk.names(), ["fleet.muster", "key"]);
     assert_eq!(std::fs::metadata(desk.backup()).unwrap().permissions().mode() & 0o777, 0o600);
     assert!(written.out().contains("written; fleet fleet at 2026-11-22T00:00:00Z (log entry 42"), "{}", written.out());
-    assert!(written.err().contains("without it the backup can't be opened"), "{}", written.err());
+    assert!(written.err().contains("cannot be decrypted without this key"), "{}", written.err());
     let (outcome, written) = desk.verify("backup verify FILE");
     assert_eq!(outcome, Ok(Exit::Done));
-    assert!(written.out().contains("whole, not opened"), "{}", written.out());
+    assert!(written.out().contains("intact, not decrypted"), "{}", written.out());
     let (outcome, written) = desk.verify("backup verify FILE --key-file KEY");
     assert_eq!(outcome, Ok(Exit::Done));
-    assert!(written.out().contains("it opens: 1 clusters, 0 nodes, 5 secrets"), "{}", written.out());
+    assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 5 secrets"), "{}", written.out());
 }
 
 #[tokio::test]
@@ -155,7 +155,7 @@ async fn existing_file_is_never_overwritten() {
     assert_eq!(outcome.unwrap_err().exit, Exit::Conflict);
     assert_eq!(fake.world().calls, 0);
     assert_eq!(std::fs::read(desk.backup()).unwrap(), b"precious");
-    assert_eq!(desk.names(), ["fleet.muster"], "no key was made for nothing");
+    assert_eq!(desk.names(), ["fleet.muster"], "no unused key file is created");
 }
 
 #[tokio::test]
@@ -165,8 +165,8 @@ async fn incomplete_backup_leaves_no_files() {
         let (outcome, _, _) = desk.run("backup FILE --key-file KEY", mk_world(broken)).await;
         let failure = outcome.unwrap_err();
         assert_eq!(failure.exit, Exit::Failed);
-        assert!(failure.message.starts_with("no backup was made"), "{failure}");
-        assert!(desk.names().is_empty(), "the key that was made for it goes too");
+        assert!(failure.message.starts_with("backup failed"), "{failure}");
+        assert!(desk.names().is_empty(), "the new key file is removed too");
     }
 }
 
@@ -181,11 +181,11 @@ async fn verify_distinguishes_corrupt_truncated_and_foreign_files() {
         assert_eq!(failure.exit, Exit::Invalid);
         assert!(failure.message.contains(says), "{failure}");
     };
-    says(&whole[..whole.len() - 1], "cut off");
+    says(&whole[..whole.len() - 1], "truncated");
     let mut damaged = whole.clone();
     damaged[1000] ^= 1;
     says(&damaged, "damaged");
-    says(b"PK\x03\x04 something else", "not a backup");
+    says(b"PK\x03\x04 something else", "not a Muster backup");
     std::fs::remove_file(desk.backup()).unwrap();
     assert_eq!(desk.verify("backup verify FILE").0.unwrap_err().exit, Exit::Conflict);
 }

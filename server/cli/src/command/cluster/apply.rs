@@ -31,7 +31,10 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     let manifests = spec.manifests.as_ref().map(|paths| manifests::read(folder_of(&args.file), paths, console));
     let manifests = manifests.transpose()?;
     for (one, other) in spec.listed_twice() {
-        console.warn(&format!("warning: the `match` of {} and that of {} fit the same machine", one.name, other.name));
+        console.warn(&format!(
+            "warning: the `match` selectors of {} and {} select the same machine",
+            one.name, other.name
+        ));
     }
     let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
     let mut request = ApplyClusterRequest {
@@ -117,7 +120,7 @@ async fn next(
     match response.outcome.as_str() {
         "unchanged" if args.dry_run => String::new(),
         _ if args.dry_run => format!("muster cluster apply -f {}", args.file.display()),
-        _ if !enrolments.is_empty() => "paste each line on its machine as root, then: muster get nodes -w".to_owned(),
+        _ if !enrolments.is_empty() => "run each command as root on its machine, then: muster get nodes -w".to_owned(),
         "created" => next_machines(&response.cluster.clone().unwrap_or_default(), session).await,
         _ => format!("muster cluster describe {name}"),
     }

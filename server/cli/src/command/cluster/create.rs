@@ -73,7 +73,7 @@ pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
     let spec =
         ClusterSpec { name: name.clone(), kubernetes, key_algorithm, pools: pools.collect(), ..ClusterSpec::default() };
     let request = CreateClusterRequest { request_id: request_id(), spec: Some((&spec).into()), manifests };
-    let bar = console.spinner("making the cluster's keys and certificates");
+    let bar = console.spinner("generating the cluster's keys and certificates");
     let created = session.call(async |mut client| client.create_cluster(request.clone()).await).await;
     bar.finish_and_clear();
     let created = created.map_err(|failure| name_is_taken(failure, &name))?;

@@ -31,13 +31,17 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
     let deleted = session.call(async |mut client| client.delete_cluster(request.clone()).await).await?;
     console.answer("Cluster", &deleted, &format!("cluster/{name}"), &format!("cluster/{name} deleted"))?;
     if deleted.renewals_restored {
-        console.say("The cluster approves the renewals of its kubelets' certificates itself again.");
+        console.say("The cluster's automatic approval of kubelet certificate renewals was restored.");
     } else if cluster.needs_muster_for_renewals {
-        let message = "the cluster is deleted here, but its own approval of renewals could not be restored. \
-                       If it goes on, its nodes drop out within a year, unless an administrator of it runs this";
+        let message = "the cluster was deleted from Muster, but its automatic approval of certificate renewals could not be \
+             restored. Its nodes will drop out within a year unless a cluster administrator runs the following \
+             command";
         return Err(Failure::new(Exit::Failed, message).with_next(renewals_command()));
     }
-    console.next("if the cluster goes on, read \"Leaving Muster\" in docs/operations.md; to use its machines anew, docs/clusters.md");
+    console.next(
+        "to keep the cluster running, read \"Leaving Muster\" in docs/operations.md; to reuse its machines, see \
+         docs/clusters.md",
+    );
     Ok(())
 }
 
@@ -52,13 +56,13 @@ fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
         .count();
     let name = plain(&show::cluster_name(cluster));
     let mut text = format!(
-        "With cluster {name} go the records of {} nodes ({ready} of them Ready), {live} live tokens, and the keys of its \
-         authorities: only a backup of the fleet (`muster backup`) still has them.\n\
-         Its machines and what runs on them are left as they are.",
+        "Deleting cluster {name} removes the records of {} nodes ({ready} of them Ready), {live} live tokens, and \
+         its CA keys. Only a fleet backup (`muster backup`) can restore them.\nIts machines and their workloads are \
+         not changed.",
         nodes.len(),
     );
     if cluster.initialised {
-        text += " So is what Muster installed through the cluster's API.";
+        text += " Objects that Muster installed through the cluster's API also remain.";
     }
     text
 }

@@ -29,7 +29,7 @@ pub(super) fn check(args: &ImportArgs) -> Result<(), Failure> {
             return Err(usage(message));
         }
         if args.endpoint.is_none() || args.kubernetes.is_none() {
-            let next = "or give --kubeconfig FILE: then the cluster is asked";
+            let next = "or pass --kubeconfig FILE to read them from the cluster";
             return Err(usage("--endpoint HOST:PORT and --kubernetes VERSION are needed").with_next(next));
         }
     }
@@ -54,7 +54,7 @@ pub(super) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
         pki,
         kubeconfig: kubeconfig.map(|given| given.render().expose().to_owned()).unwrap_or_default(),
     };
-    let bar = console.spinner("looking at the cluster");
+    let bar = console.spinner("inspecting the cluster");
     let imported = session.call(async |mut client| client.import_cluster(request.clone()).await).await;
     bar.finish_and_clear();
     let imported = imported.map_err(|failure| name_is_taken(failure, &name))?;
@@ -82,10 +82,14 @@ pub(in crate::command) fn print_cluster_file(
         spec.name = name;
     } else if spec.name == KUBEADMS_NAME {
         console.warn(
-            "warning: its name is kubeadm's for every cluster; give one: muster cluster import NAME --kubeadm FILE",
+            "warning: the cluster has kubeadm's default name; choose a unique one: muster cluster import NAME \
+             --kubeadm FILE",
         );
     } else if let Err(problem) = check_label(&spec.name) {
-        console.warn(&format!("warning: {}; give another: muster cluster import NAME --kubeadm FILE", plain(&problem)));
+        console.warn(&format!(
+            "warning: {}; choose another name: muster cluster import NAME --kubeadm FILE",
+            plain(&problem)
+        ));
     }
     console.data(cluster_file::write(&spec)?.trim_end())?;
     for field in &left_out {
@@ -93,9 +97,12 @@ pub(in crate::command) fn print_cluster_file(
     }
     warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     if spec.kubernetes.endpoint.is_empty() {
-        console.warn("warning: it names no controlPlaneEndpoint; write one to spec.kubernetes.endpoint: a load balancer or a virtual address");
+        console.warn(
+            "warning: the file has no controlPlaneEndpoint; set spec.kubernetes.endpoint to a load balancer or a \
+             virtual IP",
+        );
     }
-    console.next("muster cluster apply --dry-run -f FILE, with what was printed in FILE");
+    console.next("save the output as FILE, then: muster cluster apply --dry-run -f FILE");
     Ok(Exit::Done)
 }
 
@@ -111,7 +118,7 @@ pub(super) async fn replace_credentials(
         cluster: args.name.clone(),
         kubeconfig: kubeconfig.render().expose().to_owned(),
     };
-    let bar = console.spinner("looking at the cluster");
+    let bar = console.spinner("inspecting the cluster");
     let changed = session.call(async |mut client| client.set_cluster_credentials(request.clone()).await).await;
     bar.finish_and_clear();
     let cluster = changed?;
@@ -165,12 +172,15 @@ fn read_pki(folder: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failur
 
 fn report(report: &pki::ImportReport, console: &mut Console) {
     if !report.missing.is_empty() {
-        console.say(&format!("not in the PKI: {}; what needs them will be refused", report.missing.join(", ")));
+        console.say(&format!(
+            "not in the PKI: {}; operations that need these files will be rejected",
+            report.missing.join(", ")
+        ));
     }
     for authority in &report.authorities {
         if authority.key == pki::KeyReport::External {
             let file = authority.authority.certificate_file();
-            console.say(&format!("{file} has no key here: it is taken as an external authority"));
+            console.say(&format!("{file} has no private key: treating it as an external CA"));
         }
         let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or(0);
         for certificate in authority.certificates.iter().filter(|certificate| certificate.expires_soon) {
@@ -218,7 +228,7 @@ mod tests {
         let (mut console, written) = mk_console(Format::Table);
         assert_eq!(read_pki(folder.path(), &mut console).unwrap().len(), 6);
         assert!(written.err().contains("not in the PKI: sa.key"), "{}", written.err());
-        assert!(written.err().contains("ca.crt has no key here"), "{}", written.err());
+        assert!(written.err().contains("ca.crt has no private key"), "{}", written.err());
     }
 
     #[test]

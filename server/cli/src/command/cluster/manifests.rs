@@ -30,12 +30,12 @@ pub(super) fn read(folder: &Path, paths: &[impl AsRef<Path>], console: &mut Cons
     for path in paths.iter().map(AsRef::<Path>::as_ref) {
         let invalid = |why: &str| Failure::new(Exit::Invalid, format!("manifest {}: {why}", path.display()));
         if path.to_string_lossy().contains("://") {
-            return Err(invalid("Muster fetches nothing; download the file, and name the copy"));
+            return Err(invalid("URLs are not supported; download the file and use its local path"));
         }
         let content = read_file(&folder.join(path), FILES_BYTES_MAX as u64, console)?;
         bytes += content.len();
         if bytes > FILES_BYTES_MAX {
-            return Err(invalid("with it the files have more than 3 MiB; apply some with kubectl"));
+            return Err(invalid("the manifests exceed 3 MiB in total; apply some with kubectl"));
         }
         // Decode without normalising, so that the cluster receives the content exactly as written.
         let content = muster_common::text::decode(&content);

@@ -71,8 +71,9 @@ impl NodeTokens {
             let Some(id) = live.get(&node) else { continue };
             if id != token.id() {
                 let (node, id) = (plain(&node), plain(id));
-                console
-                    .say(&format!("{node}: token {id} was made earlier and is still live; --new-tokens replaces it"));
+                console.say(&format!(
+                    "{node}: token {id} was created earlier and is still valid; --new-tokens replaces it"
+                ));
                 continue;
             }
             let enrolment = Enrolment { command: endpoint.line(&token), node, role };

@@ -34,7 +34,8 @@ fn manifests(cluster: &Cluster, link: Option<&Subject>) -> Result<String, Failur
     if let Some(subject) = link {
         let version = KubernetesVersion::parse(&spec.kubernetes.version);
         if !version.is_ok_and(|version| link_rbac::is_possible(&version)) {
-            let problem = "before Kubernetes 1.30 there is no policy that could hold the link to its own Secrets";
+            let problem = "--link requires Kubernetes 1.30 or later, for the admission policy that restricts Muster to its \
+                 own Secrets";
             return Err(Failure::new(Exit::Invalid, problem));
         }
         items.extend(link_rbac::objects_for(&spec.name, true, subject).map_err(invalid)?);

@@ -32,15 +32,16 @@ pub(super) async fn run(
     let failed = left.iter().find(|plane| plane.renewal() == Renewal::Failed);
     let held = || left.iter().find(|plane| !is_expected(plane));
     if let Some(plane) = failed.or_else(held) {
-        let message = format!("{done}; Muster goes on when it can. {}: {}", plane.node_name, plane.message);
+        let message = format!("{done}; Muster continues when possible. {}: {}", plane.node_name, plane.message);
         return Err(Failure::new(Exit::Failed, plain(&message)).with_next(plain(&plane.next)));
     }
     for plane in left {
-        console.warn(&plain(&format!("warning: {}; it is renewed when that is over", plane.message)));
+        console.warn(&plain(&format!("warning: {}; renewal continues once this is resolved", plane.message)));
     }
     for (plane, first) in planes.iter().filter_map(|plane| Some((plane, plane.first_external.as_ref()?))) {
         let (node, file, end) = (&plane.node_name, &first.name, stamp(first.not_after.as_ref()));
-        console.warn(&plain(&format!("warning: {node}: {file} has an external authority, and still ends {end}")));
+        console
+            .warn(&plain(&format!("warning: {node}: {file} is issued by an external CA and still expires at {end}")));
     }
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
     console.answer("Cluster", &cluster, &name, &format!("{name}: {done}"))

@@ -24,7 +24,7 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
             show(&snapshots.items, false, console)?;
             snapshots.items.last().into_iter().for_each(|newest| warn_of_stale_pki(newest, console));
             if !snapshots.problem.is_empty() {
-                console.warn(&format!("no new ones now: {}", plain(&snapshots.problem)));
+                console.warn(&format!("cannot take new snapshots: {}", plain(&snapshots.problem)));
             }
             Ok(())
         }
@@ -45,7 +45,8 @@ async fn take(cluster: String, session: &Session, console: &mut Console) -> Resu
     };
     let _over = session.read(answers, &mut each).await?;
     spinner.finish_and_clear();
-    let taken = taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended before the snapshot was stored"))?;
+    let taken = taken
+        .ok_or_else(|| Failure::new(Exit::Failed, "the server closed the stream before the snapshot was stored"))?;
     warn_of_stale_pki(&taken, console);
     show(&[taken], true, console)
 }
@@ -57,9 +58,8 @@ async fn export(
     console: &mut Console,
 ) -> Result<(), Failure> {
     new_file::refuse_taken(path, WHAT)?;
-    let failed = |why: &dyn std::fmt::Display| {
-        Failure::new(Exit::Failed, format!("nothing was exported: {}: {why}", path.display()))
-    };
+    let failed =
+        |why: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("export failed: {}: {why}", path.display()));
     let (mut file, mut whole) = (new_file::begin(path).map_err(|error| failed(&error))?, None);
     let spinner = console.spinner("exporting the snapshot");
     let parts = session.call(async |mut client| client.export_etcd_snapshot(request.clone()).await).await?;
@@ -69,7 +69,7 @@ async fn export(
     };
     let _over = session.read(parts, &mut each).await?;
     spinner.finish_and_clear();
-    let snapshot = whole.ok_or_else(|| failed(&"the server ended before the last part"))?;
+    let snapshot = whole.ok_or_else(|| failed(&"the stream ended before the last part"))?;
     new_file::keep(file, path).map_err(|error| failed(&error))?;
     let EtcdSnapshot { number, revision, .. } = snapshot;
     let (name, taken, node) = (path.display().to_string(), stamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
@@ -77,10 +77,11 @@ async fn export(
     console.answer("EtcdSnapshot", &snapshot, &name, &words)?;
     warn_of_stale_pki(&snapshot, console);
     if snapshot.rehearsed {
-        console.warn("warning: a rehearsed machine made this snapshot up, and it restores nothing");
+        console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");
     }
     console.next(
-        "it has the cluster's keys and Secrets, not encrypted: delete it after use. To restore: docs/operations.md",
+        "the archive contains the cluster's keys and Secrets, unencrypted: delete it after use. To restore: \
+         docs/operations.md",
     );
     Ok(())
 }

@@ -31,7 +31,7 @@ pub(super) async fn run(
     let cluster = session.chosen_cluster(args.name.as_deref().or(chosen)).await?;
     let name = plain(&show::cluster_name(&cluster));
     let Some(to) = &args.to else {
-        console.confirm(&format!("Cancel the upgrade of {name}? Each machine keeps what it has."), args.yes)?;
+        console.confirm(&format!("Cancel the upgrade of {name}? Each node keeps its current version."), args.yes)?;
         return steer(Some(&cluster.id), Action::CancelUpgrade, session, console).await;
     };
     let request = UpgradeClusterRequest {
@@ -75,7 +75,7 @@ fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
     let content = read_file(path, cluster_file::BYTES_MAX, console)?;
     let files: Files = serde_saphyr::from_str(&String::from_utf8_lossy(&content)).map_err(|error| {
         Failure::new(Exit::Invalid, format!("{}: {error}", path.display()))
-            .with_next("write for each version: v1.34.3: [{ name: kubeadm, url: https://…, sha256: … }, …]")
+            .with_next("use this format for each version: v1.34.3: [{ name: kubeadm, url: https://…, sha256: … }, …]")
     })?;
     Ok(files.into_iter().map(|(version, files)| (with_v(&version), files)).collect())
 }
@@ -93,7 +93,7 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
     }
     versions.sort_by_key(|version| Numbers::of(version));
     let release = |version: String| match files.map(|files| files.get(&version).filter(|files| !files.is_empty())) {
-        Some(None) => Err(Failure::new(Exit::Invalid, format!("--files names nothing for {}", plain(&version)))),
+        Some(None) => Err(Failure::new(Exit::Invalid, format!("--files lists nothing for {}", plain(&version)))),
         named => {
             let files_json = named.flatten().map(|files| serde_json::json!(files).to_string()).unwrap_or_default();
             Ok(UpgradeRelease { version, files_json })
@@ -103,7 +103,7 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
 }
 
 async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<UpgradePlan, Failure> {
-    let (spinner, mut plan) = (console.spinner("looking at the cluster"), None);
+    let (spinner, mut plan) = (console.spinner("inspecting the cluster"), None);
     let answers = session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
     let mut each = |answer: UpgradePlan| {
         plan = Some(answer);
@@ -111,7 +111,7 @@ async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Cons
     };
     let _over = session.read(answers, &mut each).await?;
     spinner.finish_and_clear();
-    plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server has ended the call without a plan"))
+    plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server closed the stream without sending a plan"))
 }
 
 pub(super) async fn steer(
@@ -125,9 +125,9 @@ pub(super) async fn steer(
     let cluster = session.call(async |mut client| client.steer_maintenance(request.clone()).await).await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
     let done = match action {
-        Action::Pause => "is paused; machines that have begun are finished",
-        Action::Resume => "goes on",
-        Action::CancelUpgrade | Action::Unspecified => "is no longer being upgraded; jobs that run are finished",
+        Action::Pause => "is paused; operations in progress run to completion",
+        Action::Resume => "is resumed",
+        Action::CancelUpgrade | Action::Unspecified => "is no longer being upgraded; running jobs run to completion",
     };
     console.answer("Cluster", &cluster, &name, &format!("{name} {done}"))
 }
@@ -164,7 +164,7 @@ pub(in crate::command) async fn wait(
                 }
                 let lines: Vec<String> = show::maintenance_lines(&cluster).iter().map(|line| plain(line)).collect();
                 lines.iter().filter(|line| !said.contains(*line)).for_each(|line| console.say(line));
-                let idle = || format!("version {}, and no upgrade runs", plain(show::running_version(&cluster)));
+                let idle = || format!("version {}, and no upgrade is running", plain(show::running_version(&cluster)));
                 seen.replace(if lines.is_empty() { idle() } else { lines.join("; ") });
                 said = lines;
             }

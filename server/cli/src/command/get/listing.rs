@@ -289,10 +289,13 @@ fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
     console.say("Next:");
     commands.iter().take(NEXT_SHOWN).for_each(|command| console.say(&format!("  {}", plain(command))));
     if commands.len() > NEXT_SHOWN {
-        console.say(&format!("  and {} more: -o json has the command of each as `next`", commands.len() - NEXT_SHOWN));
+        console.say(&format!("  and {} more: see the `next` field in -o json", commands.len() - NEXT_SHOWN));
     }
     if items.iter().filter(|item| item.is_new_machine()).count() > 1 {
-        console.say("Several at once, after one look at their keys: muster node approve ID ID … --role control-plane, and for the rest: muster node approve --all --role worker");
+        console.say(
+            "To approve several with one confirmation: muster node approve ID ID … --role control-plane, and for \
+             the rest: muster node approve --all --role worker",
+        );
     }
 }
 

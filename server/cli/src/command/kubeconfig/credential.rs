@@ -105,17 +105,17 @@ impl Source<'_> {
         let why = match tokio::time::timeout(RENEWED_WITHIN, self.fetch(Bindings::Unspecified)).await {
             Ok(Ok((new, _))) => return new,
             Ok(Err(failure)) => failure.message,
-            Err(_) => "no server has answered in time".to_owned(),
+            Err(_) => "no server responded in time".to_owned(),
         };
         let left = span(u64::try_from(old.end_s - now_s()).unwrap_or_default());
-        console.warn(&format!("muster: kubectl's certificate ends in {left}, and could not be renewed: {why}"));
+        console.warn(&format!("muster: kubectl's certificate expires in {left} and could not be renewed: {why}"));
         (old.got_s, old.renew_s) = (now_s(), now_s() + PAUSE_S);
         self.write(&old);
         old
     }
 
     async fn fetch(&self, bindings: Bindings) -> Result<(Cached, ClusterCertificate), Failure> {
-        let failed = |error: rcgen::Error| Failure::new(Exit::Failed, format!("no key could be made: {error}"));
+        let failed = |error: rcgen::Error| Failure::new(Exit::Failed, format!("cannot generate a key: {error}"));
         let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)?;
         let request = IssueClusterCertificateRequest {
             cluster: self.cluster.to_owned(),
@@ -174,16 +174,16 @@ impl Source<'_> {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "kubectl judges the answer by this machine's wall clock")]
+#[expect(clippy::disallowed_methods, reason = "kubectl checks expiry against this machine's wall clock")]
 fn now_s() -> i64 {
     Timestamp::now().as_second()
 }
 
 /// Prefixes the error with its origin, because kubectl prints it among its own messages.
 fn without_certificate(mut failure: Failure) -> Failure {
-    failure.message = format!("muster got no certificate for kubectl: {}", failure.message);
+    failure.message = format!("muster could not get a certificate for kubectl: {}", failure.message);
     let next = match failure.exit {
-        Exit::Conflict => "if the cluster was created anew: muster kubeconfig",
+        Exit::Conflict => "if the cluster was recreated: muster kubeconfig",
         Exit::NotAllowed => "ask an administrator of the fleet",
         _ => "muster doctor; without the fleet, /etc/kubernetes/admin.conf of a control plane still works",
     };

@@ -20,13 +20,14 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
     let path =
         path.ok_or_else(|| Failure::new(Exit::Invalid, "neither KUBECONFIG nor HOME is set").with_next(instead))?;
     let failed = |why: String| {
-        Failure::new(Exit::Failed, format!("{} was left as it is: {why}", path.display())).with_next(instead)
+        Failure::new(Exit::Failed, format!("{} was not modified: {why}", path.display())).with_next(instead)
     };
     // `sudo -E` keeps the user's HOME. That user could read neither a root-owned kubeconfig nor the
     // credentials it refers to.
     let owner = path.ancestors().find_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.uid());
     if environment.is_sudo && owner.is_some_and(|owner| owner != 0) {
-        let next = "run it as that user with their own operator (muster operator add), or write root's kubeconfig: sudo muster kubeconfig";
+        let next = "run it as that user with their own Muster account (muster operator add), or write root's kubeconfig: \
+             sudo muster kubeconfig";
         return Err(failed("it belongs to another user".to_owned()).with_next(next));
     }
     files::make_directory(files::folder_of(&path), 0o700).map_err(|error| failed(error.to_string()))?;
@@ -34,7 +35,7 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
     let lock = PathBuf::from(format!("{}.lock", path.display()));
     File::create_new(&lock).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => {
-            failed(format!("another program writes it; if none does, remove {}", lock.display()))
+            failed(format!("it is locked by another process; if the lock is stale, remove {}", lock.display()))
         }
         _ => failed(error.to_string()),
     })?;
@@ -49,11 +50,11 @@ fn rewrite(path: &Path, own: &Value) -> Result<(), String> {
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     let text = match fs::metadata(&path) {
         Ok(found) if found.is_file() => fs::read_to_string(&path).map_err(|error| error.to_string())?,
-        Ok(_) => return Err("it is no ordinary file".to_owned()),
+        Ok(_) => return Err("it is not a regular file".to_owned()),
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         Err(error) => return Err(error.to_string()),
     };
-    let config = merged(&Zeroizing::new(text), own).ok_or("it can't be read as a kubeconfig")?;
+    let config = merged(&Zeroizing::new(text), own).ok_or("it is not a valid kubeconfig")?;
     let text = Zeroizing::new(yaml(&config).map_err(|failure| failure.message)?);
     files::replace(&path, 0o600, text.as_bytes()).map_err(|error| error.to_string())
 }
@@ -151,7 +152,7 @@ contexts:
         for text in ["users: [hunter2", "hunter2", "kind: Secret", "users: hunter2", "a: 1\n---\nb: 2"] {
             fs::write(&file, text).unwrap();
             let said = add_to(&file).unwrap_err().message;
-            assert!(said.ends_with("it can't be read as a kubeconfig"), "{said}");
+            assert!(said.ends_with("it is not a valid kubeconfig"), "{said}");
             assert_eq!(fs::read_to_string(&file).unwrap(), text);
         }
         fs::write(folder.path().join("config.lock"), "").unwrap();

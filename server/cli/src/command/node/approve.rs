@@ -35,7 +35,7 @@ pub(super) async fn run(
     let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
     compare(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
     if args.force {
-        console.confirm("With --force a node that works may lose its place to this machine. Go on?", args.yes)?;
+        console.confirm("With --force, this machine may replace a working node. Continue?", args.yes)?;
     }
     let is_new = args.name.is_none() && !args.replace && !args.undo;
     let offer = if is_new { offer(&node, target.as_ref(), session).await? } else { None };
@@ -60,8 +60,8 @@ pub(super) async fn run(
     let after = session.call(async |mut client| client.approve_node(request.clone()).await).await?;
     approved(&after, console)?;
     if let Some(offer) = offer.filter(|offer| request.name.is_empty() && offer.name != after.name) {
-        let why = if offer.note.is_empty() { "nobody was asked, and its pool has no `names:`" } else { &offer.note };
-        console.say(&format!("Its name is not from what it claims: {}.", plain(why)));
+        let why = if offer.note.is_empty() { "there was no prompt, and its pool has no `names:`" } else { &offer.note };
+        console.say(&format!("Its name was generated instead of using a self-reported one: {}.", plain(why)));
     }
     let next = match after.next.as_str() {
         "" => format!("muster wait node/{} --for phase=Ready", after.id),
@@ -140,7 +140,7 @@ fn pool_of_role(cluster: &Cluster, role: &str) -> Result<String, Failure> {
             Exit::Usage,
             format!("cluster {name} has several pools of role {role}: {}", plain(&several.join(", "))),
         )
-        .with_next("say which with --pool, and leave --role out")),
+        .with_next("select one with --pool instead of --role")),
     }
 }
 

@@ -42,9 +42,10 @@ pub(super) async fn run(
     }
     if known.is_empty() && almost.is_empty() {
         console.say(if args.returned {
-            "No worker waits that has lost its keys. One that has just come is known within ten seconds. Control planes, and machines whose marks are unclear, are approved one by one."
+            "No returning worker is pending approval. Recognising one can take 10 seconds. Control planes, and \
+             machines with ambiguous hardware identifiers, must be approved individually."
         } else {
-            "No machine waits that a cluster file names."
+            "No pending machine matches a named node in a cluster file."
         });
         console.next("muster get nodes");
         return Ok(Exit::Done);
@@ -56,8 +57,8 @@ pub(super) async fn run(
     known.retain(|known| known.left_out.is_none());
     console.confirm(
         &match known.len() {
-            1 => "Let this machine in under that name?".to_owned(),
-            all => format!("Let these {all} machines in, each under that name?"),
+            1 => "Approve this machine with that name?".to_owned(),
+            all => format!("Approve these {all} machines with the listed names?"),
         },
         args.yes || known.is_empty(),
     )?;
@@ -115,11 +116,13 @@ pub(super) fn read_fingerprints(file: &Path, console: &mut Console) -> Result<Fi
             [] => continue,
             [name, key] => (name, key.parse().map_err(|error| wrong(format!("{error}")))?),
             _ => {
-                return Err(wrong("write the node's name, a blank, and sha256: with 64 hexadecimal digits".to_owned()));
+                return Err(wrong(
+                    "expected a node name, a space, and sha256: followed by 64 hexadecimal digits".to_owned(),
+                ));
             }
         };
         if all.insert(name.to_owned(), key).is_some() {
-            return Err(wrong(format!("{name} stands here twice")));
+            return Err(wrong(format!("{name} is listed twice")));
         }
     }
     Ok(all)

@@ -35,7 +35,7 @@ pub(super) async fn run(
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
     let mut all = candidates(args, session, cluster).await?;
     if all.is_empty() {
-        console.say("No such machine waits.");
+        console.say("No matching machine is pending approval.");
         console.next("muster get nodes");
         return Ok(Exit::Done);
     }
@@ -45,7 +45,7 @@ pub(super) async fn run(
     console.warn(table(&all).render(false).trim_end());
     let approvals: Vec<_> = all.iter().filter(|one| one.left_out.is_none()).map(Candidate::approval).collect();
     let question = format!(
-        "Do the machines' own consoles show exactly these keys? Let these {} in, each under that name?",
+        "Do the machines' own consoles show exactly these keys? Approve these {} with the listed names?",
         approvals.len()
     );
     console.confirm(&question, args.yes || approvals.is_empty())?;
@@ -70,7 +70,7 @@ async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>
         for text in &args.nodes {
             let node = if args.yes { session.node_to_change(text, None).await } else { session.node(text, None).await };
             let id = node?.id;
-            let gone = || Failure::new(Exit::Conflict, plain(&format!("{text} does not wait for approval")));
+            let gone = || Failure::new(Exit::Conflict, plain(&format!("{text} is not pending approval")));
             named.insert(id.clone(), machines.get(&id).cloned().ok_or_else(|| gone().with_next("muster get nodes"))?);
         }
         machines = named;
@@ -103,7 +103,7 @@ impl Candidate {
         let (name, mut note) = (offer.name, offer.note);
         let is_unread = yes && !offer.by_pool && !name.is_empty();
         if is_unread && note.is_empty() {
-            note = format!("without --yes it is offered {name}");
+            note = format!("without --yes, the suggested name is {name}");
         }
         let name = if is_unread || name.is_empty() { NodeName::made(&to.pool, &machine.id).into() } else { name };
         Self { machine, to, name, note, left_out: None }
@@ -121,17 +121,17 @@ impl Candidate {
         Some(if !machine.returns_as.is_empty() {
             "it was a node before: muster node approve --returned"
         } else if machine.has_twin || !machine.undo_as.is_empty() || machine.probed {
-            "it looks like a node, or was one: see muster get nodes"
+            "it resembles an existing or removed node: see muster get nodes"
         } else if self.to.pool.is_empty() {
             "it has no pool: give --role or --pool"
         } else if is_listed == Some(false) || as_offered == Some(false) {
             "its fingerprint is not the one in the file"
         } else if fingerprints.is_some() && as_offered.is_none() && !is_proved {
-            "the file of fingerprints does not list it"
+            "the fingerprint file does not list it"
         } else if self.to.role == Role::ControlPlane.word() && !is_proved {
             "a control plane gets its cluster's keys: name it in the command, or give --fingerprints"
         } else if machine.has_remark && !is_named {
-            "muster get nodes has a remark on it: read that, and name it in the command"
+            "read its note in muster get nodes, then name it in the command"
         } else {
             return None;
         })

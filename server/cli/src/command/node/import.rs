@@ -45,9 +45,9 @@ pub(super) async fn run(
     }
     applied.notes.iter().for_each(|note| console.warn(&plain(note)));
     console.next(if args.dry_run {
-        "the same without --dry-run"
+        "run the command again without --dry-run"
     } else {
-        "boot the machines; when they wait: muster node approve --matching"
+        "boot the machines; once they are pending approval: muster node approve --matching"
     });
     Ok(Exit::Done)
 }

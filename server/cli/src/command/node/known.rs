@@ -52,7 +52,7 @@ pub(crate) fn known<'a>(
         let is_unlisted = fingerprints.is_some() && proof.is_none();
         known.left_out = known
             .obstacle(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
-            .or_else(|| is_unlisted.then(|| "the file of fingerprints does not list it".to_owned()));
+            .or_else(|| is_unlisted.then(|| "the fingerprint file does not list it".to_owned()));
         by_place.entry((&machine.cluster, name)).or_default().push(known);
     }
     by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| leave_out_rivals(rivals));
@@ -93,11 +93,11 @@ impl Known<'_> {
         } else if self.replaces && machine.returns_from != machine.cluster {
             return Some(format!("it was in cluster {}: approve it alone to move it", machine.returns_from));
         } else if machine.probed {
-            "it is being asked whether it is still there"
+            "a liveness probe is still in progress"
         } else if !machine.undo_as.is_empty() {
-            "an operator has removed it: approve it alone"
+            "a user removed it: approve it alone"
         } else if !self.replaces && (machine.has_twin || is_name_taken) {
-            "a node has that name or its marks: approve it alone"
+            "another node has the same name or hardware identifiers: approve it alone"
         } else if machine.role == Role::ControlPlane.word() && self.proof.is_none() {
             "a control plane gets its cluster's keys: it needs its fingerprint, or a token of its own"
         } else {

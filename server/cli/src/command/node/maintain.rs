@@ -74,7 +74,8 @@ async fn picked(
     nodes.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
     nodes.dedup_by(|one, other| one.id == other.id);
     if nodes.is_empty() {
-        return Err(Failure::new(Exit::Conflict, "no such node needs that").with_next("muster get nodes"));
+        return Err(Failure::new(Exit::Conflict, "the operation applies to none of the selected nodes")
+            .with_next("muster get nodes"));
     }
     Ok(nodes)
 }
@@ -87,7 +88,7 @@ async fn question(action: Action, nodes: &[Node], session: &Session) -> Result<S
     if let Some(plane) = plane
         && session.cluster(&plane.cluster).await?.control_planes_ready < 3
     {
-        question += " With fewer than three control planes, the cluster's API is away meanwhile.";
+        question += " With fewer than three control planes, the cluster's API is unavailable during the reboot.";
     }
     Ok(question)
 }
@@ -151,10 +152,12 @@ fn end_of(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str
         (Action::Drain, Step::Drained) => Ok("drained"),
         _ if !has_moved => return None,
         (Action::Reboot, Step::Drained) if step(was) == Step::Drained => Ok("rebooted, and stays cordoned"),
-        (Action::Reboot, Step::Drained) => Ok("stays cordoned: somebody has drained or skipped it meanwhile"),
+        (Action::Reboot, Step::Drained) => Ok("stays cordoned: it was drained or skipped in the meantime"),
         (Action::Reboot, Step::Idle) if is_after_reboot => Ok("rebooted"),
-        (Action::Uncordon, Step::Idle) => Ok("has no cordon of Muster's"),
-        (_, Step::Idle) => Err(Failure::new(Exit::Failed, format!("somebody has uncordoned {}", plain(&node.name)))),
+        (Action::Uncordon, Step::Idle) => Ok("is no longer cordoned by Muster"),
+        (_, Step::Idle) => {
+            Err(Failure::new(Exit::Failed, format!("{} was uncordoned in the meantime", plain(&node.name))))
+        }
         _ => return None,
     })
 }

@@ -20,10 +20,10 @@ pub(super) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut 
     };
     let nodes: Vec<String> = waiting.into_iter().filter(is_meant).map(|node| node.id).collect();
     let from = args.from.map(|network| format!(" from {network}")).unwrap_or_default();
-    console.confirm(&format!("Take {} machines{from} out of the queue?", nodes.len()), args.yes || nodes.is_empty())?;
+    console.confirm(&format!("Remove {} pending machines{from}?", nodes.len()), args.yes || nodes.is_empty())?;
     let request = RemoveWaitingRequest { request_id: request_id(), nodes };
     let done = session.call(async |mut client| client.remove_waiting(request.clone()).await).await?;
     console.answer("RemoveWaitingResponse", &done, "", &format!("{} waiting machines{from} removed", done.removed))?;
-    console.next("muster get nodes, where those that are still there ask again");
+    console.next("muster get nodes, where machines that are still running will reappear");
     Ok(Exit::Done)
 }

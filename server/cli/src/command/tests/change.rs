@@ -186,7 +186,7 @@ async fn apply_replaces_valid_token_only_with_new_tokens_flag() {
         ..World::default()
     };
     let ran = run(&format!("cluster apply -f {path}"), world()).await;
-    assert!(ran.err.contains("n1: token old11111 was made earlier and is still live"), "{}", ran.err);
+    assert!(ran.err.contains("n1: token old11111 was created earlier and is still valid"), "{}", ran.err);
     assert_eq!(tokens_in(&ran.out).len(), 2, "{}", ran.out);
 
     let ran = run(&format!("cluster apply -f {path} --new-tokens"), world()).await;
@@ -265,7 +265,7 @@ async fn token_create_warns_if_approval_is_still_required() {
         ("token create --pool w --node n1", "bound", false),
     ] {
         let ran = run(line, admits_by(admission)).await;
-        assert_eq!(ran.err.contains("still wait for your approval"), waits, "{line}, {admission}: {}", ran.err);
+        assert_eq!(ran.err.contains("still need your approval"), waits, "{line}, {admission}: {}", ran.err);
     }
 }
 
@@ -357,11 +357,11 @@ async fn only_irreversible_node_actions_require_confirmation() {
 async fn join_command_output_and_approval_notes() {
     let ran = run("join-command --role control-plane", mk_world()).await;
     assert_eq!(ran.out, "kubeadm join …\n");
-    assert!(ran.err.contains("This line is a secret"), "{}", ran.err);
-    assert!(ran.err.contains("waits for a person"), "{}", ran.err);
+    assert!(ran.err.contains("This command contains a secret"), "{}", ran.err);
+    assert!(ran.err.contains("needs manual approval"), "{}", ran.err);
     assert_eq!(ran.fake.world().changes, ["join-command prod control-plane 7200"]);
     let named = run("join-command --node-name w1", mk_world()).await;
-    assert!(named.err.contains("for node w1 alone"), "{}", named.err);
+    assert!(named.err.contains("for node w1 only"), "{}", named.err);
     assert_eq!(named.fake.world().changes, ["join-command prod  7200 w1"], "its role is the cluster file's");
     let fetched = run("join-command --discovery https-embedded", mk_world()).await;
     assert_eq!(fetched.out, "SSL_CERT_FILE=x kubeadm join https-embedded …\n");

@@ -23,7 +23,7 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
     let refused = run_with("cluster delete prod", world(), Some("n\n")).await;
     assert_eq!(refused.failure().exit, Exit::Failed);
     assert!(
-        refused.err.contains("the records of 2 nodes (1 of them Ready), 2 live tokens, and the keys"),
+        refused.err.contains("the records of 2 nodes (1 of them Ready), 2 live tokens, and its CA keys"),
         "{}",
         refused.err
     );
@@ -33,9 +33,7 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
     let ran = run("cluster delete prod --yes --reason rebuilt", world()).await;
     assert_eq!((ran.outcome.is_ok(), ran.out.as_str()), (true, "cluster/prod deleted\n"));
     assert!(
-        ran.err.contains("the keys of its authorities")
-            && ran.err.contains("Leaving Muster")
-            && !ran.err.contains("reset"),
+        ran.err.contains("its CA keys") && ran.err.contains("Leaving Muster") && !ran.err.contains("reset"),
         "{}",
         ran.err
     );

@@ -30,9 +30,9 @@ fn mk_observed(problem: &str) -> World {
 }
 
 const TABLE: &str = "ID                 NAME     ROLE      STARTED   HEALTHY   VERSION   PEER-URLS                NOTE\n\
-                     8e9e05c52164694d   cp1      voter     yes       yes       3.6.5     https://192.0.2.1:2380   <none>\n\
-                     8e9e22             cp2      voter     yes       no        <none>    https://192.0.2.1:2380   <none>\n\
-                     f1                 <none>   learner   no        no        <none>    https://192.0.2.1:2380   being taken out\n";
+     8e9e05c52164694d   cp1      voter     yes       yes       3.6.5     https://192.0.2.1:2380   <none>\n\
+     8e9e22             cp2      voter     yes       no        <none>    https://192.0.2.1:2380   <none>\n\
+     f1                 <none>   learner   no        no        <none>    https://192.0.2.1:2380   being removed\n";
 
 #[tokio::test]
 async fn etcd_list_shows_members_and_warns_when_stale() {
@@ -42,7 +42,7 @@ async fn etcd_list_shows_members_and_warns_when_stale() {
     }
     let ran = run("etcd list prod", mk_observed("192.0.2.1 port 2379: no answer in time")).await;
     assert_eq!(ran.out, TABLE);
-    assert!(ran.err.contains("no answer in time; this is what was last seen"), "{}", ran.err);
+    assert!(ran.err.contains("no answer in time; showing the last known list"), "{}", ran.err);
     let ran = run("etcd list prod -o json", mk_observed("")).await;
     let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
     assert_eq!((&value["kind"], &value["members"][2]["removing"]), (&"Etcd".into(), &true.into()));
@@ -52,7 +52,7 @@ async fn etcd_list_shows_members_and_warns_when_stale() {
     );
     let described = run("describe cluster prod", mk_observed("refused")).await.out;
     assert!(described.contains("Etcd:\n") && described.contains("8e9e05c52164694d   cp1"), "{described}");
-    assert!(described.contains("refused; this is what was last seen"), "{described}");
+    assert!(described.contains("refused; showing the last known list"), "{described}");
 }
 
 #[tokio::test]
@@ -63,7 +63,7 @@ async fn etcd_list_explains_missing_observation() {
     let message = ran.failure().message.clone();
     assert_eq!(
         message,
-        "nothing is known of the etcd of prod: its members have not been observed yet, or its etcd is external"
+        "no etcd status for cluster prod: its members have not been observed yet, or its etcd is external"
     );
 }
 
@@ -72,17 +72,21 @@ async fn etcd_remove_accepts_prefix_and_requires_confirmation() {
     let ran = run("etcd remove prod 8e9e0 --yes --reason gone", mk_observed("")).await;
     assert_eq!(ran.outcome, Ok(Exit::Done));
     assert_eq!(ran.fake.world().changes, ["remove-etcd c-prod 8e9e05c52164694d gone"]);
-    assert_eq!(ran.out, "etcd/8e9e05c52164694d is being taken out\n");
+    assert_eq!(ran.out, "etcd/8e9e05c52164694d is being removed\n");
     assert_eq!(ran.err, "Next: muster etcd list prod shows when it is gone\n");
 
     let ran = run_with("etcd remove prod f1", mk_observed(""), Some("n\n")).await;
     assert!(
-        ran.err.contains("Take learner f1 (never started, https://192.0.2.1:2380) out of the etcd of prod"),
+        ran.err.contains("Permanently remove learner f1 (never started, https://192.0.2.1:2380) from the etcd of prod"),
         "{}",
         ran.err
     );
     assert!(ran.fake.world().changes.is_empty());
-    assert_eq!(run("etcd remove prod f1", mk_observed("")).await.failure().exit, Exit::Usage, "nobody can be asked");
+    assert_eq!(
+        run("etcd remove prod f1", mk_observed("")).await.failure().exit,
+        Exit::Usage,
+        "cannot prompt without a terminal"
+    );
 }
 
 #[tokio::test]

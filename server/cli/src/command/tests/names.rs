@@ -70,7 +70,11 @@ async fn batch_actions_resolve_all_nodes_before_changing_any() {
     assert_eq!(changes(run("node lock n1 n2 n1", mk_world()).await), 2);
     assert_eq!(changes(run("node lock n1 n9", mk_world()).await), 0);
     assert_eq!(changes(run("node deny -l rack=bb --yes", rack()).await), 2);
-    assert_eq!(run("node lock -l rack=bb --yes", rack()).await.failure().exit, Exit::Conflict, "they only wait");
+    assert_eq!(
+        run("node lock -l rack=bb --yes", rack()).await.failure().exit,
+        Exit::Conflict,
+        "pending machines cannot be locked"
+    );
     let token = |id: &str| muster_proto::admin::v1::Token { id: id.into(), ..Default::default() };
     let world = World { tokens: vec![token("abcd1234"), token("efgh1234")], ..mk_world() };
     assert_eq!(changes(run("token revoke ab ef --yes", world).await), 2);

@@ -203,11 +203,11 @@ async fn watch_warns_during_outage_and_names_removed_node() {
     let changing = async {
         until(&|| !written.out().is_empty()).await;
         fake.world().refuse = Some(tonic::Status::unavailable("it stops"));
-        until(&|| written.err().contains("what is shown may be out of date")).await;
+        until(&|| written.err().contains("the output may be out of date")).await;
         fake.world().nodes.remove(0);
         fake.world().refuse = None;
         until(&|| written.err().contains("no longer")).await;
-        assert!(written.err().ends_with("a server answers again\nnode/n1 is no longer in this list\n"));
+        assert!(written.err().ends_with("reconnected to a server\nnode/n1 is no longer in this list\n"));
     };
     tokio::select! {
         outcome = running => panic!("it ended: {:?}", outcome.err()),
@@ -327,8 +327,8 @@ async fn status_without_quorum_is_printed_and_exits_unreachable() {
     let status = Status { stale: true, ..mk_status() };
     let ran = run("status", World { status, ..mk_world() }).await;
     assert_eq!(ran.outcome, Ok(Exit::Unreachable));
-    assert!(ran.out.contains("none that a majority of the servers answers"), "{}", ran.out);
-    assert_eq!(ran.fake.world().calls, 2, "first of whoever has a majority, then of anybody");
+    assert!(ran.out.contains("none with quorum"), "{}", ran.out);
+    assert_eq!(ran.fake.world().calls, 2, "one call that requires quorum, then one that does not");
 }
 
 #[tokio::test]

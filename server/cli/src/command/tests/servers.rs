@@ -53,20 +53,24 @@ async fn server_list_shows_log_positions_or_unknown() {
 #[tokio::test]
 async fn stale_server_list_is_marked_in_text_and_json() {
     let ran = run("server list --stale --all", mk_servers()).await;
-    assert!(ran.err.ends_with("stale: what server 1 has at index 100; nobody confirmed it\n"), "{}", ran.err);
+    assert!(
+        ran.err.ends_with("stale: local state of server 1 at index 100, not confirmed by a quorum\n"),
+        "{}",
+        ran.err
+    );
     let asked = ran.fake.world().server_requests[0];
     assert!(asked.stale && asked.removed);
     let ran = run("server list --stale -o json", mk_servers()).await;
     let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
     assert_eq!((&value["kind"], &value["stale"]), (&"ServerList".into(), &true.into()));
     assert_eq!((&value["appliedIndex"], &value["items"][1]["lagEntries"]), (&"100".into(), &"4".into()));
-    assert_eq!(value["items"][2].get("lagEntries"), None, "what is not known is not there");
+    assert_eq!(value["items"][2].get("lagEntries"), None, "unknown values are omitted");
 }
 
 #[tokio::test]
 async fn server_list_prints_status_messages_except_for_pending() {
     let mut world = mk_servers();
-    world.servers.items[1].message = "its clock is 1 h ahead of what most voters' clocks say: set it".into();
+    world.servers.items[1].message = "its clock is 1 h ahead of the clocks of most voters: correct it".into();
     world.servers.items[3].message = "compare its key".into();
     let ran = run("server list", world).await;
     assert!(ran.err.contains("server 2: its clock is 1 h ahead") && !ran.err.contains("server 4:"), "{}", ran.err);
@@ -128,7 +132,11 @@ async fn server_approval_requires_matching_fingerprint() {
 
 #[tokio::test]
 async fn server_remove_requires_confirmation_and_prints_cleanup_hint() {
-    assert_eq!(run("server remove 2", mk_servers()).await.failure().exit, Exit::Usage, "nobody can be asked");
+    assert_eq!(
+        run("server remove 2", mk_servers()).await.failure().exit,
+        Exit::Usage,
+        "cannot prompt without a terminal"
+    );
     let ran = run("server remove 2 --yes --force --reason burned", mk_servers()).await;
     assert_eq!(ran.out, "server/2 removed\n");
     assert!(ran.err.contains("wipe its data directory"), "{}", ran.err);
@@ -141,15 +149,15 @@ async fn promote_transfer_and_snapshot_print_their_outcome() {
     let ran = run("server promote 3", mk_servers()).await;
     assert_eq!(
         (ran.out.as_str(), ran.fake.world().changes.clone()),
-        ("server/3 is to vote\n", vec!["promote-server 3".into()])
+        ("server/3 is being promoted to voter\n", vec!["promote-server 3".into()])
     );
     let ran = run("server transfer-leader", mk_servers()).await;
-    assert_eq!(ran.out, "server/2 leads in term 4\n");
+    assert_eq!(ran.out, "server/2 is the leader in term 4\n");
     assert_eq!(ran.fake.world().changes, ["transfer-leader 1 0"], "the leader that is to step down is named");
     let ran = run("server transfer-leader 3 -o name", mk_servers()).await;
     assert_eq!((ran.out.as_str(), ran.fake.world().changes[0].as_str()), ("server/3\n", "transfer-leader 1 3"));
     let ran = run("server snapshot", mk_servers()).await;
-    assert_eq!(ran.out, "server/1 holds everything up to index 77\n");
+    assert_eq!(ran.out, "server/1 has a Raft snapshot up to index 77\n");
     for line in ["server promote 3", "server transfer-leader", "server snapshot"] {
         assert!(run(line, mk_servers()).await.err.starts_with("Next: muster "), "{line}");
     }
@@ -199,5 +207,5 @@ async fn upgrade_status_is_shown_and_finish_requires_confirmation() {
     assert!(run("server list", world()).await.err.contains("the upgrade waits for server 2"));
     assert!(run("status", world()).await.out.contains("the upgrade waits for server 2"));
     assert_eq!(run("server finish-upgrade --yes", world()).await.out, "the fleet's state has version 6 now\n");
-    assert_eq!(run("server finish-upgrade", world()).await.failure().exit, Exit::Usage, "nobody said yes");
+    assert_eq!(run("server finish-upgrade", world()).await.failure().exit, Exit::Usage, "confirmation is required");
 }

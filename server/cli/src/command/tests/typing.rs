@@ -25,12 +25,12 @@ async fn describe_resolves_bare_name_or_lists_ambiguous_matches() {
         assert!(ran.out.starts_with(found), "{name}: {:?} {}", ran.outcome, ran.out);
     }
     let ran = run("describe 7f", mk_world()).await;
-    assert_eq!(ran.failure().message, "\"7f\" fits 2:\n  node/7f3c (n1)\n  node/7f99 (n2)");
+    assert_eq!(ran.failure().message, "\"7f\" matches 2 resources:\n  node/7f3c (n1)\n  node/7f99 (n2)");
     // A machine that reports a cluster's name as its hostname does not shadow the cluster.
     let mut world = mk_world();
     world.nodes[2].facts = Some(Facts { hostname: "prod".into(), ..Facts::default() }.into());
     let ran = run("describe prod", world).await;
-    assert_eq!(ran.failure().message, "\"prod\" fits 2:\n  cluster/prod\n  node/aa01");
+    assert_eq!(ran.failure().message, "\"prod\" matches 2 resources:\n  cluster/prod\n  node/aa01");
     assert_eq!(run("describe nobody", mk_world()).await.failure().exit, Exit::Conflict);
 }
 

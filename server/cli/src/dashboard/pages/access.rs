@@ -17,9 +17,9 @@ const TOKENS_MAX: usize = 100;
 pub(super) fn page(view: &View<'_>) -> Markup {
     let content = html! {
         h1 { "Access" }
-        section #permits data-live { h2 { "One at a time" } (permits(view)) }
+        section #permits data-live { h2 { "Permits" } (permits(view)) }
         @if view.may(Role::Administer) {
-            h2 { "Another machine" }
+            h2 { "Add a machine" }
             @if view.clusters.is_empty() { p.quiet { "There is no cluster yet." } } @else { (forms(view)) }
         }
         section #tokens data-live { h2 { "Tokens" } (tokens(view)) }
@@ -31,7 +31,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
 
 fn permits(records: &Records) -> Markup {
     html! {
-        @if records.permits.is_empty() { p.quiet { "Nobody holds a permit or waits for one." } }
+        @if records.permits.is_empty() { p.quiet { "No permit is held or awaited." } }
         ul { @for permit in records.permits.values() { li { (machines::permit(records, permit)) } } }
     }
 }
@@ -41,14 +41,14 @@ fn forms(records: &Records) -> Markup {
         form.row method="post" action="/token" {
             label { "Pool" (parts::select("pool", &pools(records))) }
             label { "Machines" input type="number" name="uses" value="1" min="1" max="100000" required; }
-            button { "Make a token" }
-            span.quiet { "for machines with Muster's agent; it lives a day" }
+            button { "Create token" }
+            span.quiet { "for machines with Muster's agent; valid for a day" }
         }
         form.row method="post" action="/join-line" {
             label { "Cluster" (parts::select("cluster", &clusters(records))) }
             label { "Role" select name="role" { option value="worker" { "worker" } option value="control-plane" { "control plane" } } }
             label { "Node name" input name="node" placeholder="the machine's host name"; }
-            button { "Make a kubeadm line" }
+            button { "Create join command" }
             span.quiet { "for a machine without an agent" }
         }
     }
@@ -60,7 +60,7 @@ fn tokens(view: &View<'_>) -> Markup {
         |token: &Token| token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Administer);
     let has_buttons = live.iter().any(|token| may_revoke(token));
     html! {
-        p.quiet { (live.len()) " can be used, " (view.tokens.len() - live.len()) " are used up, ended or taken back" }
+        p.quiet { (live.len()) " usable, " (view.tokens.len() - live.len()) " spent, expired or revoked" }
         @if !live.is_empty() {
             div.scroll tabindex="0" role="region" aria-label="Tokens" { table {
                 thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th.wide scope="col" { "State" } th.wide scope="col" { "Uses" } th.wide scope="col" { "Until" } @if has_buttons { th scope="col" { "Revoke" } } } }
@@ -71,7 +71,7 @@ fn tokens(view: &View<'_>) -> Markup {
                     td.wide { (show::uses(token)) }
                     td.wide { (stamp(token.expires.as_ref())) }
                     @if has_buttons { td { @if may_revoke(token) {
-                        (parts::question("Revoke …", "No more machines get in by it. That can't be taken back.", &parts::action(
+                        (parts::question("Revoke …", "No more machines can enrol with this token. This cannot be undone.", &parts::action(
                             "/access", "revoke", &token.id, &html! { button { "Revoke " (plain(&token.id)) } },
                         )))
                     } } }

@@ -88,16 +88,16 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
 pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     html! {
         section.card {
-            h2 { "Let it in" }
+            h2 { "Approve machine" }
             p { "Compare its key with the one on the machine's own screen:" code.key { (plain(&node.key_fingerprint)) } }
             form.row method="post" action="/approve" {
                 input type="hidden" name="back" value=(view.visit.here);
                 input type="hidden" name="machine" value=(packed(&approval(node)));
-                label { "Where to" (parts::select("place", &places(view, node, view.role()))) }
+                label { "Pool" (parts::select("place", &places(view, node, view.role()))) }
                 label { "Name" input name="name" value=(offered_name(node)) placeholder=(name_hint(node)); }
-                @if node.has_twin || !node.undo_as.is_empty() { label { "The node of the same hardware" (parts::select("twin", &twins(node))) } }
+                @if node.has_twin || !node.undo_as.is_empty() { label { "The node with the same hardware" (parts::select("twin", &twins(node))) } }
                 label.tick { input type="checkbox" required; "Its screen shows this key" }
-                button.main { "Let it in" }
+                button.main { "Approve machine" }
             }
             @if let Some(note) = name_note(node) { p { "About its name: " (note) "." } }
         }
@@ -115,25 +115,26 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     let others = view.nodes.values().filter(|node| may_approve(node, view.role()) && !shown.contains(node.id.as_str()));
     let others: Vec<&Node> = others.take(APART_MAX).collect();
     let content = html! {
-        h1 { "Let machines in" }
-        (list("Machines that a cluster file names", &listed))
+        h1 { "Approve machines" }
+        (list("Machines listed in a cluster file", &listed))
         (list("Workers that have lost their keys", &back))
         @if !strangers.is_empty() { (ticks(view, &strangers)) }
-        @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "None waits that can be let in together with others. " a href="/" { "All machines" } } }
+        @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "No pending machines can be approved in bulk. " a href="/" { "All machines" } } }
         @if !others.is_empty() {
-            h2 { "Others that wait" }
-            p { "Each can be let in on its own page." }
+            h2 { "Other pending machines" }
+            p { "Approve each one on its own page." }
             ul { @for node in &others { li { a href={ "/machine/" (node.id) } { (called(node)) } ": " (parts::prose(&waits_for(node))) } } }
         }
     };
-    parts::page("Let in", view, &content)
+    parts::page("Approve", view, &content)
 }
 
 /// Renders the bulk approval form for unrecognized machines. No machine is preselected.
 fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
     html! {
         h2 { "New workers" }
-        p { "Compare each key with the one on the machine's own screen, and tick it. A control plane is let in on its own page." }
+        p { "Compare each key with the one on the machine's own screen, and tick it. Control planes are approved \
+             on their own page." }
         form #strangers method="post" action="/approve" {
             input type="hidden" name="back" value="/approve";
             div.cards.strangers { @for node in all {
@@ -150,13 +151,14 @@ fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
                 }
             } }
             div.row {
-                @if all.iter().any(|node| node.pool.is_empty()) { label { "Where to" (parts::select("into", &worker_pools(view))) } }
-                button.main { "Let the ticked ones in" }
+                @if all.iter().any(|node| node.pool.is_empty()) { label { "Pool" (parts::select("into", &worker_pools(view))) } }
+                button.main { "Approve ticked machines" }
             }
             (parts::question(
                 "Without comparing …",
-                "Any machine that reaches the servers can stand in this list, under any name. Whoever is let in joins the cluster.",
-                &html! { button name="uncompared" value="yes" { "Let all " (all.len()) " in without comparing keys" } },
+                "Any machine that reaches the servers can appear in this list, under any name. Every approved \
+                 machine joins the cluster.",
+                &html! { button name="uncompared" value="yes" { "Approve all " (all.len()) " without comparing keys" } },
             ))
         }
     }
@@ -181,7 +183,7 @@ fn list(title: &str, all: &[Known<'_>]) -> Markup {
                 } }
                 @if offered > 0 { div.row {
                     label.tick { input type="checkbox" required; "These are the machines that I expect" }
-                    button.main { "Let these " (offered) " in" }
+                    button.main { "Approve these " (offered) " machines" }
                 } }
             }
         }

@@ -49,13 +49,13 @@ pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
 /// Renders a link to the bulk approval page if several machines are pending.
 fn together(view: &View<'_>) -> Markup {
     let waiting = view.nodes.values().filter(|node| may_approve(node, view.role())).count();
-    html! { @if waiting > 1 { p { a #together href="/approve" { "Look at the " (waiting) " machines that wait, and let them in together" } } } }
+    html! { @if waiting > 1 { p { a #together href="/approve" { "Review the " (waiting) " pending machines and approve them together" } } } }
 }
 
 fn clusters(records: &View<'_>) -> Markup {
     html! {
         @if records.clusters.is_empty() {
-            p { "There is no cluster yet. " code { "muster cluster create NAME --endpoint HOST:6443 --kubernetes v1.36.2" } " makes one." }
+            p { "There is no cluster yet. " code { "muster cluster create NAME --endpoint HOST:6443 --kubernetes v1.36.2" } " creates one." }
         }
         div.cards {
             @for cluster in records.clusters.values() {
@@ -89,9 +89,9 @@ fn needs(view: &View<'_>) -> Markup {
     let all = &view.verdict.problems;
     html! {
         @if !all.is_empty() {
-            h2 { @if view.verdict.needs().next().is_some() { "Needs you" } @else { "Needs nobody yet" } }
+            h2 { @if view.verdict.needs().next().is_some() { "Needs you" } @else { "No action needed yet" } }
             div.cards { @for problem in all.iter().take(NAMED) { (card(view, problem)) } }
-            @if all.len() > NAMED { p { "And " (all.len() - NAMED) " more: " code { "muster doctor" } " names all." } }
+            @if all.len() > NAMED { p { "And " (all.len() - NAMED) " more: " code { "muster doctor" } " lists all." } }
         }
     }
 }
@@ -111,9 +111,9 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
                 // Link to the approval page instead of showing the equivalent command.
                 Some(node) if problem.nodes.len() == 1 => {
                     p { (parts::prose(&waits_for(node))) }
-                    p { a href={ "/machine/" (node.id) } { "See its key, and let it in or deny it" } }
+                    p { a href={ "/machine/" (node.id) } { "Review its key, then approve or deny it" } }
                 },
-                Some(_) => p { a href="/approve" { "See their keys, and let them in" } },
+                Some(_) => p { a href="/approve" { "Review their keys and approve them" } },
                 None => {
                     p { (problem.reason) }
                     p.fix { span.quiet { "Fix: " } code { (problem.next) } }
@@ -166,7 +166,7 @@ fn table(records: &View<'_>, asked: &TableQuery) -> Markup {
         }
         @if rows.len() > ROWS { p.row {
             span { "Rows " (from + 1) " to " (rows.len().min(from + ROWS)) " of " (rows.len()) }
-            @if from > 0 { a #earlier href=(link(from.saturating_sub(ROWS))) { "Rows before" } }
+            @if from > 0 { a #earlier href=(link(from.saturating_sub(ROWS))) { "Previous rows" } }
             @if from + ROWS < rows.len() { a #more href=(link(from + ROWS)) { "More rows" } }
         } }
     }

@@ -46,7 +46,7 @@ pub(super) async fn perform(Extension(it): Extension<Viewer>, Form(pressed): For
 
 pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form): RawForm) -> Response {
     let Some((approvals, back)) = approve::parse(&form) else {
-        return (StatusCode::BAD_REQUEST, "this is no form of these pages\n").into_response();
+        return (StatusCode::BAD_REQUEST, "invalid form\n").into_response();
     };
     let done = if approvals.is_empty() {
         Err(Failure::new(Exit::Invalid, "No machine was ticked. Tick those whose keys you have compared."))

@@ -48,7 +48,7 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
             NodeAction::Retry => "Try again now",
             NodeAction::Lock => "Lock",
             NodeAction::Unlock => "Unlock",
-            NodeAction::Remove if node.phase() == Phase::Denied => "Take back the denial of",
+            NodeAction::Remove if node.phase() == Phase::Denied => "Undo the denial of",
             NodeAction::Remove => "Remove",
         };
         let form = |content: Markup| parts::action(&view.visit.here, operation.into(), &node.id, &content);
@@ -116,7 +116,7 @@ fn events(records: &Records, node: &Node) -> Markup {
 fn lines(log: &Result<ActionOutcome, Failure>) -> Markup {
     match log {
         Ok(ActionOutcome { words, .. }) if words.is_empty() => {
-            html! { p.quiet { "The server that it is attached to has no lines of it." } }
+            html! { p.quiet { "The machine's server has no log lines for it." } }
         }
         Ok(ActionOutcome { words, .. }) => html! { pre.log tabindex="0" { @for line in words { (plain(line)) "\n" } } },
         Err(failure) => html! { p.quiet { (plain(&failure.message)) } },

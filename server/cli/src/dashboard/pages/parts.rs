@@ -63,10 +63,10 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                         p class={ "verdict " (class(kind)) } { span aria-hidden="true" { (kind.mark()) " " } (verdict.sentence) }
                     }
                     p.lost #connection role="status" hidden {
-                        @if view.operator.is_some() { "This page does not hear from its server any more. " }
+                        @if view.operator.is_some() { "This page has lost its connection to the server. " }
                         @else if view.rehearsal.is_some() { "The demo was ended, and its servers are gone. " }
                         @else { "This page has lost its dashboard: the command that served it has ended, or can't be reached. " }
-                        "What you see is from " time {} "."
+                        "The data shown is from " time {} "."
                     }
                     @let doubt = view.doubt();
                     div #doubt data-live role="status" { @if let Some((words, _)) = &doubt { p.lost { (words) } } }
@@ -93,18 +93,18 @@ fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
             p { strong { (title) "." } @for sentence in &outcome.words { " " (prose(sentence)) } }
             @for sentence in &outcome.refused { p.bad { (prose(sentence)) } }
             @match outcome.secret.as_deref() {
-                Some("") => p.note { "The line was shown once, and is not kept." },
+                Some("") => p.note { "The command was shown once and is not stored." },
                 Some(secret) => {
                     pre.secret { code { (secret) } }
                     p.note { "It is shown here once, and on no other page." }
                 },
                 None => {},
             }
-            @if let Some(node) = waiting { p { "The next that waits: " a href={ "/machine/" (node.id) } { (called(node)) } } }
+            @if let Some(node) = waiting { p { "Next pending machine: " a href={ "/machine/" (node.id) } { (called(node)) } } }
             @if let Some((undo, (operation, words))) = undo {
-                (question("Take it back …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
+                (question("Undo …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
                     input type="hidden" name="reason" value="taken back by the operator";
-                    button { "Yes, take it back" }
+                    button { "Yes, undo" }
                 })))
             }
         }

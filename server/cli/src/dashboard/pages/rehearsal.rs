@@ -10,7 +10,7 @@ pub(super) fn sentence(records: &Records) -> Markup {
         @if let Some(rehearsal) = &records.rehearsal {
             p.card #rehearsal data-live role="status" {
                 strong { (rehearsal.sentence) }
-                @if rehearsal.fault.is_some() { " " a href="/time" { "See it in the time picture" } }
+                @if rehearsal.fault.is_some() { " " a href="/time" { "See it in the timeline" } }
             }
         }
     }

@@ -45,9 +45,9 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
                 }
             } }
             label { "Each row begins" select name="from" {
-                option value="" { "as it shows more" }
-                option value="clock" selected[asked.from == "clock"] { "by the clock" }
-                option value="start" selected[asked.from == "start"] { "when its machine came" }
+                option value="" { "automatically" }
+                option value="clock" selected[asked.from == "clock"] { "at the same time" }
+                option value="start" selected[asked.from == "start"] { "when its machine started" }
             } }
             button { "Show" }
             a href={ "/time.svg?cluster=" (asked.cluster) "&from=" (asked.from) } { "Save as SVG" }
@@ -61,8 +61,8 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
 /// Wraps the chart so that it scrolls horizontally on a narrow screen and its text stays readable.
 pub(super) fn frame(picture: &Markup) -> Markup {
     html! {
-        p.note.sideways { "The picture goes on to the right: swipe it. →" }
-        div.scroll tabindex="0" role="region" aria-label="Picture of time" { (picture) }
+        p.note.sideways { "Swipe to see the rest of the chart. →" }
+        div.scroll tabindex="0" role="region" aria-label="Timeline chart" { (picture) }
     }
 }
 
@@ -83,7 +83,7 @@ pub(super) fn of_one(node: &Node) -> Markup {
 
 fn draw(picture: Option<&Picture>) -> Markup {
     let Some(picture) = picture else {
-        return html! { p.quiet { "No machine has begun yet." } };
+        return html! { p.quiet { "No machine has started yet." } };
     };
     let (rows, span) = (&picture.rows, picture.span);
     let x = |ms: u64| LABEL + ms * (WIDTH - LABEL - 10) / span;

@@ -12,7 +12,7 @@ type Lines = Vec<Line<'static>>;
 
 pub(super) fn lines(records: &Records, room: usize) -> Lines {
     let sections = [
-        ("One at a time", permits(records, room)),
+        ("Permits", permits(records, room)),
         ("Servers", servers(records, room)),
         ("Certificates", certificates(records)),
         ("Tokens", tokens(records)),
@@ -34,7 +34,7 @@ fn row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
 
 fn permits(records: &Records, room: usize) -> Lines {
     if records.permits.is_empty() {
-        return vec![Line::styled("Nobody holds a permit or waits for one.", QUIET)];
+        return vec![Line::styled("No permit is held or awaited.", QUIET)];
     }
     records.permits.values().flat_map(|one| wrap(&permit(records, one), room)).map(Line::raw).collect()
 }
@@ -62,7 +62,7 @@ fn tokens(records: &Records) -> Lines {
     const WIDTHS: [usize; 5] = [12, 22, 19, 6, 0];
     let live = records.live_tokens();
     let others = records.tokens.len() - live.len();
-    let count = format!("{} can be used, {others} are used up, ended or taken back", live.len());
+    let count = format!("{} usable, {others} spent, expired or revoked", live.len());
     let mut lines = vec![Line::styled(count, QUIET)];
     if !live.is_empty() {
         lines.push(Line::styled(row(["Id", "For", "State", "Uses", "Until"], WIDTHS), QUIET));

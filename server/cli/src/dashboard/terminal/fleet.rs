@@ -73,7 +73,7 @@ fn clusters(
     height: usize,
 ) -> Vec<Line<'static>> {
     if records.clusters.is_empty() && records.status.servers.is_empty() {
-        return vec![Line::styled("Asking the fleet …", QUIET)];
+        return vec![Line::styled("Loading …", QUIET)];
     }
     if records.clusters.is_empty() {
         let make = "There is no cluster yet: muster cluster create NAME --endpoint HOST:6443 --kubernetes v1.36.2";
@@ -113,7 +113,7 @@ fn clusters(
         lines.extend(warnings.map(|words| Line::styled(cut(&format!("  ! {words}"), room), paint.kind(Kind::Ask))));
     }
     if left > 0 {
-        lines.push(Line::styled(format!("and {left} more: c goes through them"), QUIET));
+        lines.push(Line::styled(format!("and {left} more: press c to cycle through them"), QUIET));
     }
     lines
 }

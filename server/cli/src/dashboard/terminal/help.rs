@@ -11,18 +11,18 @@ use super::text::STRONG;
 const WIDTH: u16 = 76;
 
 const KEYS: &[(&str, &str)] = &[
-    ("↑ ↓  k j", "one line; PgUp PgDn, Home End: more"),
-    ("Enter", "look at a machine, or at equal ones one by one"),
-    ("Esc", "back, or all machines again"),
+    ("↑ ↓  k j", "move one line; PgUp PgDn, Home End: move further"),
+    ("Enter", "open a machine, or expand a group"),
+    ("Esc", "go back, or clear the filters"),
     ("Tab  1 to 4", "fleet, time, access, tiles"),
-    ("← →  Space", "tiles: one cell; the next that is away or waits for you"),
+    ("← →  Space", "tiles: move one cell; jump to the next problem"),
     ("/", "search for name, serial, MAC, address, pool"),
-    ("p  c", "one phase, one cluster; again for the next"),
-    ("n", "all that needs you, with the reason and what to type"),
-    ("l", "all lines of a machine's log"),
-    ("b", "time: rows begin by the clock, or with each machine"),
-    ("Ctrl-Z", "back to the shell; fg goes on"),
-    ("q  Ctrl-C", "end; to change the fleet, use muster dashboard --web"),
+    ("p  c", "filter by phase or cluster; press again for the next"),
+    ("n", "list all problems, with reasons and fixes"),
+    ("l", "show a machine's full log"),
+    ("b", "time: align rows by clock time or by machine start"),
+    ("Ctrl-Z", "suspend; resume with fg"),
+    ("q  Ctrl-C", "quit; to change the fleet, use muster dashboard --web"),
 ];
 
 /// Draws the key bindings in a box over the screen, clipped to the available space.

@@ -99,10 +99,10 @@ pub(super) fn events(records: &Records, node: &Node, paint: Paint, room: usize) 
 pub(super) fn log(log: &Log, tail: usize, room: usize) -> Lines {
     let mut lines = vec![title("Log")];
     match log {
-        None => lines.push(Line::styled("Asking for it …", QUIET)),
+        None => lines.push(Line::styled("Loading …", QUIET)),
         Some(Err(why)) => lines.extend(wrap(why, room).into_iter().map(|line| Line::styled(line, QUIET))),
         Some(Ok(said)) if said.is_empty() => {
-            lines.push(Line::styled("The server that it is attached to has no lines of it.", QUIET));
+            lines.push(Line::styled("The machine's server has no log lines for it.", QUIET));
         }
         Some(Ok(said)) => {
             let skipped = said.len().saturating_sub(tail);

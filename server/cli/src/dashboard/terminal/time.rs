@@ -18,7 +18,7 @@ const TICK: usize = 8;
 
 /// Renders the lines above the rows: legend, caption and axis.
 pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<Line<'static>> {
-    let Some(picture) = picture else { return vec![Line::styled("No machine has begun yet.", QUIET)] };
+    let Some(picture) = picture else { return vec![Line::styled("No machine has started yet.", QUIET)] };
     let mut lines = legend(picture, paint, room);
     lines.extend(Some(picture.caption()).filter(|words| !words.is_empty()).map(|words| Line::styled(words, QUIET)));
     let (names, width) = widths(picture, room);

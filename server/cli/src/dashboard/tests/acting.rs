@@ -39,7 +39,7 @@ async fn bulk_approval_offers_only_plain_workers_unticked() {
     let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
     assert!(form.contains("About its name: the name is taken."), "{form}");
     assert!(form.matches(r#"name="stranger""#).count() == 1 && form.contains("w-000001") && !form.contains("checked"));
-    let others = text.split_once("Others that wait").unwrap().1;
+    let others = text.split_once("Other pending machines").unwrap().1;
     assert_eq!(others.matches(r#"href="/machine/"#).count(), 3, "{others}");
 }
 

@@ -62,20 +62,21 @@ fn unavailable_ports_are_reported_with_their_settings() {
     check(
         |host, _| host.ports.iter_mut().for_each(|port| port.taken = Some(ErrorKind::AddrInUse)),
         Problem,
-        "in use by another program: port 9443 (enrolment), 9444 (nodes)",
-        "ss -ltnp shows which program; end it, or give muster another port: [server.ports] in /etc/muster/server.toml",
+        "in use by another process: port 9443 (enrolment), 9444 (nodes)",
+        "ss -ltnp shows which process; stop it, or give muster another port: [server.ports] in \
+         /etc/muster/server.toml",
     );
     check(
         |host, _| host.ports.iter_mut().for_each(|port| port.taken = Some(ErrorKind::AddrNotAvailable)),
         Problem,
-        "0.0.0.0 is no address of this host",
+        "0.0.0.0 is not an address of this host",
         "[server] listen",
     );
     check(
         |host, _| host.ports[0].taken = Some(ErrorKind::PermissionDenied),
         Problem,
         "only root may listen on port 9443 (enrolment)",
-        "from 1024 on",
+        "1024 or higher",
     );
 }
 
@@ -94,15 +95,15 @@ fn running_server_is_diagnosed_from_its_health_page() {
         runs("[+]seal ok")(host, answers);
         host.has_data = false;
     };
-    check(of_another, Problem, "in use by another program: port 9443 (enrolment)", "ss -ltnp");
+    check(of_another, Problem, "in use by another process: port 9443 (enrolment)", "ss -ltnp");
     for (line, about, fix) in [
-        ("[-]seal failed: no key", "seal key", "put the key back"),
+        ("[-]seal failed: no key", "seal key", "restore the key"),
         ("[-]majority failed: no key", "quorum", "systemctl start muster"),
         ("[-]clock failed: no key", "clock", "timedatectl set-ntp true"),
         ("[-]certificate failed: no key", "certificates", "port 9446"),
         ("[-]main-loop failed: no key", "server", "systemctl restart muster"),
     ] {
-        check(runs(line), Problem, "the server on this host says: no key", fix);
+        check(runs(line), Problem, "the server on this host reports: no key", fix);
         assert_eq!(found(runs(line))[0].about, about);
     }
 }
@@ -113,7 +114,7 @@ fn startup_blockers_are_reported_before_start() {
         |host, _| host.refusal = Ok(Some("d has no log".into())),
         Problem,
         "d has no log",
-        "do what that sentence says",
+        "follow the instructions in that message",
     );
     check(|host, _| host.sealed = Ok(Some("wrong key".into())), Problem, "wrong key", "[seal]");
     check(
@@ -131,16 +132,13 @@ fn startup_blockers_are_reported_before_start() {
 
 #[test]
 fn stopped_server_with_data_is_problem() {
-    check(|host, _| host.has_data = true, Problem, "the server on this host does not run", "systemctl start muster");
+    check(|host, _| host.has_data = true, Problem, "the server on this host is not running", "systemctl start muster");
 }
 
 #[test]
 fn skipped_checks_are_not_listed_as_checked() {
     let all = diagnose(|_, _| ());
-    assert_eq!(
-        all.looked_at,
-        ["settings", "ports", "data", "seal key", "disk", "the name that others are told", "time server"]
-    );
+    assert_eq!(all.looked_at, ["settings", "ports", "data", "seal key", "disk", "advertised name", "time server"]);
     assert_eq!(all.not_looked_at, []);
     let denied = diagnose(|host, _| {
         host.refusal = Err("denied".into());
@@ -148,31 +146,33 @@ fn skipped_checks_are_not_listed_as_checked() {
         host.disk.sync = Err("denied".into());
         host.clock_is_set = None;
     });
-    assert_eq!(denied.looked_at, ["settings", "ports", "disk", "the name that others are told"]);
+    assert_eq!(denied.looked_at, ["settings", "ports", "disk", "advertised name"]);
     let unseen: Vec<&str> = denied.not_looked_at.iter().map(|unseen| unseen.about).collect();
     assert_eq!(unseen, ["data", "seal key", "the disk's speed", "time server"]);
     let runs = diagnose(|host, answers| {
         host.has_data = true;
         answers.health = Some("readyz check passed\n".into());
     });
-    assert_eq!(
-        runs.looked_at,
-        ["settings", "the server's health", "disk", "the name that others are told", "time server"]
-    );
+    assert_eq!(runs.looked_at, ["settings", "the server's health", "disk", "advertised name", "time server"]);
 }
 
 #[test]
 fn volatile_full_remote_or_slow_disk_is_reported() {
-    check(|host, _| host.disk.kind = Some(DiskKind::Memory), Problem, "/var/lib/muster lies in memory", "data_dir");
+    check(
+        |host, _| host.disk.kind = Some(DiskKind::Memory),
+        Problem,
+        "/var/lib/muster is on an in-memory file system",
+        "data_dir",
+    );
     check(
         |host, _| host.disk.kind = Some(DiskKind::Network),
         Warning,
-        "/var/lib/muster lies on another machine",
-        "a disk of this host",
+        "/var/lib/muster is on a network file system",
+        "a local disk",
     );
     let free = |mib: u64| move |host: &mut Host, _: &mut HostAnswers| host.disk.free_bytes = Some(mib << 20);
-    check(free(1000), Warning, "1000 MiB are free for /var/lib/muster", "make room");
-    check(free(100), Problem, "100 MiB are free for /var/lib/muster", "make room");
+    check(free(1000), Warning, "1000 MiB are free for /var/lib/muster", "free up space");
+    check(free(100), Problem, "100 MiB are free for /var/lib/muster", "free up space");
     check(
         |host, _| host.disk.sync = Ok(Duration::from_millis(40)),
         Warning,
@@ -192,7 +192,7 @@ fn advertised_name_must_resolve_to_non_loopback_address() {
     check(
         |_, answers| answers.advertised = Ok(vec![Ipv4Addr::new(127, 0, 1, 1).into()]),
         Warning,
-        "others can't reach boot.prod: it leads back to the host that asks, as a loopback address does",
+        "others can't reach boot.prod: it resolves to a loopback address",
         "/etc/hosts",
     );
 }
@@ -204,7 +204,7 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
     check(
         |host, _| host.open_files = Some(1024),
         Warning,
-        "a server that is started from here may have 1024 files open",
+        "a server started from this shell is limited to 1024 open files",
         "ulimit -n",
     );
     let runs = |open: u32, max: u32| {
@@ -213,8 +213,8 @@ fn unsynchronized_clock_and_low_file_limit_are_reported() {
             answers.metrics = Some(format!("process_open_fds {open}\nprocess_max_fds {max}\n"));
         }
     };
-    check(runs(900, 1024), Problem, "the server has 900 files open, and may have 1024", "LimitNOFILE=131072");
-    check(runs(9, 1024), Warning, "the server has 9 files open, and may have 1024", "LimitNOFILE=131072");
+    check(runs(900, 1024), Problem, "the server has 900 open files, with a limit of 1024", "LimitNOFILE=131072");
+    check(runs(9, 1024), Warning, "the server has 9 open files, with a limit of 1024", "LimitNOFILE=131072");
     assert_eq!(found(runs(9, 131_072)), []);
 }
 

@@ -67,7 +67,10 @@ fn table_marks_simulated_nodes_and_falls_back_to_id() {
 fn table_marks_disconnected_nodes() {
     let away = Away { how: How::Silent.into(), since: at(300 * 86_400) };
     let table = node_table(&[Node { connected: false, away: Some(away), ..mk_node() }], false, noon()).render(true);
-    assert!(table.contains("[31mAway (was Ready)") && table.contains("away for 300d: it fell silent"), "{table}");
+    assert!(
+        table.contains("[31mAway (was Ready)") && table.contains("disconnected for 300d: it stopped responding"),
+        "{table}"
+    );
     let shown = |phase: &str, rehearsed| {
         let phase = Phase::from_str_name(phase).unwrap().into();
         phase_in_table(&Node { phase, connected: false, rehearsed, ..mk_node() })

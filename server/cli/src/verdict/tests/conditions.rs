@@ -83,7 +83,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),
         ("EtcdWritable", "NoSpace", "NOSPACE", "compact REVISION, etcdctl defrag --cluster, then etcdctl alarm disarm"),
         ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "remove prod 8e-w1"),
-        ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "if it is to leave: muster etcd remove prod 8e-w1"),
+        ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "to remove it: muster etcd remove prod 8e-w1"),
         ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "defrag"),
         ("APIServersReady", "CrashLoop", "crash loop on w1", "crictl logs"),
         ("APIAccess", "Forbidden", "can't use the API of prod", "cluster rbac prod"),
@@ -91,7 +91,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("ControllerManagerReady", "LeaseExpired", "controller manager of prod is not running on w1", "crictl"),
         ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "crictl"),
         ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app=kube-dns"),
-        ("SnapshotRecent", "Failing", "no snapshot of its etcd", "snapshot take prod"),
+        ("SnapshotRecent", "Failing", "no etcd snapshot", "snapshot take prod"),
     ] {
         let condition =
             Condition { last_transition_time: ago(0), message: "why".into(), ..failed(kind, reason, &["w1"]) };
@@ -182,7 +182,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
     // On its own, this machine would be only a notice.
     let mut fleet = mk_fleet(3, &conditions).away(0, How::Unseen, 40);
     let problem = fleet.only();
-    assert_eq!((problem.what.as_str(), problem.severity), ("w0 is away", Severity::Broken));
+    assert_eq!((problem.what.as_str(), problem.severity), ("w0 is disconnected", Severity::Broken));
     assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
     let is_in_order = |text: String, first| {
         let places: Option<Vec<_>> =
@@ -197,7 +197,7 @@ fn down_etcd_member_is_attributed_to_disconnected_machine() {
 #[test]
 fn disconnected_machine_explains_only_lost_api_access() {
     let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
-    assert_eq!(mk_fleet(1, &unreachable).away(0, How::Silent, 40).headings(), ["w0 is away"]);
+    assert_eq!(mk_fleet(1, &unreachable).away(0, How::Silent, 40).headings(), ["w0 is disconnected"]);
     assert_eq!(mk_fleet(3, &unreachable).away(0, How::Silent, 40).headings().len(), 2);
     for condition in [failed("EtcdWritable", "NoSpace", &["w0"]), failed("EtcdQuorum", "QuorumLost", &["w0"])] {
         let headings = mk_fleet(1, &[condition]).away(0, How::Silent, 40).headings();
@@ -268,7 +268,7 @@ fn held_renewal_and_overdue_snapshot_are_notices() {
     let mut fleet = mk_fleet(1, &[mk_condition("CertificatesValid", True, "RenewalHeld", &["w0"])]);
     let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
     fleet.cluster.control_plane_certificates = vec![plane];
-    assert_eq!(fleet.headings(), ["certificates of w0 in prod are not renewed (needs nobody yet)"]);
+    assert_eq!(fleet.headings(), ["certificates of w0 in prod are not renewed (no action needed yet)"]);
     assert_eq!(fleet.only().next, "resume it");
     assert_eq!(mk_fleet(1, &[failed("SnapshotRecent", "Overdue", &[])]).only().severity, Severity::Notice);
 }

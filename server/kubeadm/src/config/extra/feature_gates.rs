@@ -119,6 +119,6 @@ pub(super) fn why_not_kubeadms(name: &str, minor: u32) -> Option<String> {
 pub(super) fn why_not(name: &str, minor: u32) -> Option<String> {
     let (since, _) = REMOVED.iter().find(|(since, names)| *since <= minor && names.contains(&name))?;
     Some(format!(
-        "this feature gate is gone since Kubernetes 1.{since}, and nothing starts that is told of it: leave it out"
+        "this feature gate was removed in Kubernetes 1.{since}, and components fail to start with it: remove it"
     ))
 }

@@ -89,17 +89,20 @@ fn unavailable_field_error_names_supporting_version() {
         (
             "v1.30.1",
             json!({ "join": { "timeouts": {} } }),
-            "kubeadm.join.timeouts: kubeadm.k8s.io/v1beta3 (Kubernetes v1.30.1) has no such field, it exists from Kubernetes 1.31",
+            "kubeadm.join.timeouts: kubeadm.k8s.io/v1beta3 (Kubernetes v1.30.1) has no such field, it was added in \
+             Kubernetes 1.31",
         ),
         (
             "v1.36.2",
             json!({ "join": { "discovery": { "timeout": "5m" } } }),
-            "kubeadm.join.discovery.timeout: kubeadm.k8s.io/v1beta4 (Kubernetes v1.36.2) has no such field, it ended with kubeadm.k8s.io/v1beta3",
+            "kubeadm.join.discovery.timeout: kubeadm.k8s.io/v1beta4 (Kubernetes v1.36.2) has no such field, it was \
+             removed after kubeadm.k8s.io/v1beta3",
         ),
         (
             "v1.34.0",
             json!({ "cluster": { "etcd": { "external": { "httpEndpoints": [] } } } }),
-            "kubeadm.cluster.etcd.external.httpEndpoints: kubeadm.k8s.io/v1beta4 (Kubernetes v1.34.0) has no such field, it exists from Kubernetes 1.35",
+            "kubeadm.cluster.etcd.external.httpEndpoints: kubeadm.k8s.io/v1beta4 (Kubernetes v1.34.0) has no such \
+             field, it was added in Kubernetes 1.35",
         ),
     ] {
         assert_eq!(problems(version, extra).join("; "), problem);
@@ -110,7 +113,7 @@ fn unavailable_field_error_names_supporting_version() {
 fn type_errors_name_expected_type() {
     for (extra, problem) in [
         (json!({ "init": [] }), "kubeadm.init: must be an object"),
-        (json!({ "init": { "skipPhases": "addon" } }), "kubeadm.init.skipPhases: must be a list of text"),
+        (json!({ "init": { "skipPhases": "addon" } }), "kubeadm.init.skipPhases: must be a list of strings"),
         (
             json!({ "init": { "timeouts": { "discovery": 300 } } }),
             "kubeadm.init.timeouts.discovery: must be a duration such as 1h30m0s",
@@ -125,7 +128,7 @@ fn type_errors_name_expected_type() {
         ),
         (
             json!({ "cluster": { "featureGates": { "A": "true" } } }),
-            "kubeadm.cluster.featureGates: must be names with true or false",
+            "kubeadm.cluster.featureGates: must be a map of names to true or false",
         ),
         (
             json!({ "cluster": { "proxy": { "disabled": "yes" } } }),
@@ -153,7 +156,7 @@ fn type_errors_name_expected_type() {
         assert!(found.starts_with("kubeadm.cluster.scheduler.extraArgs: must be a list of"), "{found}");
     }
     let found = problems("v1.36.2", json!({ "cluster": { "scheduler": { "extraArgs": { "--v": "1" } } } }));
-    assert_eq!(found, ["kubeadm.cluster.scheduler.extraArgs: \"--v\" must be a flag's name without dashes before it"]);
+    assert_eq!(found, ["kubeadm.cluster.scheduler.extraArgs: \"--v\" must be a flag name without leading dashes"]);
 }
 
 #[test]
@@ -245,8 +248,8 @@ fn conflicting_or_incomplete_etcd_fields_are_rejected() {
     assert_eq!(found(json!({ "external": whole })), "");
     assert_eq!(found(json!({ "external": { "endpoints": ["http://192.0.2.31:2379"] } })), "");
     for (etcd, said) in [
-        (json!({ "local": {}, "external": whole }), "exclude each other"),
-        (json!({ "external": { "caFile": ca, "keyFile": key } }), "certFile and keyFile need each other"),
+        (json!({ "local": {}, "external": whole }), "mutually exclusive"),
+        (json!({ "external": { "caFile": ca, "keyFile": key } }), "certFile and keyFile must be set together"),
         (json!({ "external": { "certFile": crt, "keyFile": key } }), "need caFile"),
         (json!({ "external": { "caFile": ca, "endpoints": ["http://192.0.2.31:2379"] } }), "https://"),
         (json!({ "external": { "caFile": "ca.crt" } }), "must be an absolute path"),
@@ -330,11 +333,11 @@ fn unavailable_feature_gates_are_rejected() {
     };
     let found = gates("v1.36.2", "CPUManager");
     assert_eq!(found.len(), 4, "{found:#?}");
-    assert!(found.iter().filter(|problem| problem.contains("gone since Kubernetes 1.33")).count() == 3, "{found:#?}");
+    assert!(found.iter().filter(|problem| problem.contains("removed in Kubernetes 1.33")).count() == 3, "{found:#?}");
     assert_eq!(gates("v1.32.0", "CPUManager").len(), 1, "kubeadm never had it");
     assert_eq!(gates("v1.32.0", "EtcdLearnerMode"), [""; 0]);
     assert!(gates("v1.33.0", "EtcdLearnerMode")[0].contains("NodeLocalCRISocket"));
-    assert_eq!(gates("v1.30.0", "Anything"), [""; 0], "its sources were not read");
+    assert_eq!(gates("v1.30.0", "Anything"), [""; 0], "there is no feature gate data for 1.30");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::{
 pub(in crate::config) const KUBELET: &[Field] = &[
     API_VERSION,
     KIND,
-    f("providerID", Owned("it differs from node to node: write the node's own, or none for its pool (providerID in spec.pools)")),
+    f("providerID", Owned("it differs from node to node: set it per node, or to none for the pool (providerID in spec.pools)")),
     f("address", Text), f("allowedUnsafeSysctls", Texts), f("authentication", Open), f("authorization", Open),
     f("cgroupDriver", Text), f("cgroupRoot", Text), f("cgroupsPerQOS", Flag), f("clusterDNS", Texts),
     f("clusterDomain", Text), f("configMapAndSecretChangeDetectionStrategy", Text), f("containerLogMaxFiles", Number),

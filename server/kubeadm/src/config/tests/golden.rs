@@ -16,7 +16,7 @@ const VERSIONS: [(&str, &str); 3] = [("v1beta2", "v1.21.14"), ("v1beta3", "v1.30
 fn check(name: &str, rendered: Result<Rendered, ConfigError>) {
     let found = rendered.unwrap().file;
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/config/golden").join(name);
-    #[expect(clippy::disallowed_methods, reason = "a switch for whoever runs the tests")]
+    #[expect(clippy::disallowed_methods, reason = "test-only switch read from the environment")]
     let update = std::env::var_os("UPDATE_GOLDEN").is_some();
     if update {
         std::fs::write(&path, found.expose()).unwrap();

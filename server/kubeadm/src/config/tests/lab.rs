@@ -30,7 +30,7 @@ pub(super) struct Kubeadm {
 }
 
 pub(super) fn kubeadm() -> Kubeadm {
-    #[expect(clippy::disallowed_methods, reason = "where the real kubeadm is depends on the machine that tests")]
+    #[expect(clippy::disallowed_methods, reason = "the kubeadm path depends on the test machine")]
     let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let program = PathBuf::from(lab).join("bin/kubeadm");
     let ask = |args: &[&str]| String::from_utf8(Command::new(&program).args(args).output().unwrap().stdout).unwrap();

@@ -61,7 +61,7 @@ fn missing_reordered_or_modified_chunks_are_detected() {
     check("one is cut", &|chunks| chunks[1].truncate(100));
     check("one is empty", &|chunks| chunks[1].clear());
     for at in [1, 100, CHUNK_BYTES] {
-        check("a bit is another", &|chunks| chunks[0][at] ^= 1);
+        check("a bit is flipped", &|chunks| chunks[0][at] ^= 1);
     }
 }
 
@@ -92,14 +92,19 @@ fn inconsistent_contents_are_rejected() {
         assert!(error.contains(says), "{error}");
     };
     let state = mk_snapshot(1);
-    check(Head { fleet: "other".into(), ..mk_head() }, std::slice::from_ref(&key), &state, "not of the fleet");
+    check(
+        Head { fleet: "other".into(), ..mk_head() },
+        std::slice::from_ref(&key),
+        &state,
+        "does not belong to the fleet",
+    );
     check(mk_head(), &[], &state, "key of epoch 1 is missing");
     check(mk_head(), std::slice::from_ref(&key), b"{", "can't be read");
     let present = format!("\"version\":{}", muster_state::version::newest());
     let newer = String::from_utf8(state.clone()).unwrap().replacen(&present, "\"version\":200", 1);
     check(mk_head(), &[key], newer.as_bytes(), "version 200");
     for cut in [&[][..], &[0, 0, 0], &[0, 0, 0, 9, 1], &[0xff; 200]] {
-        assert!(Contents::parse(mk_head(), cut).unwrap_err().to_string().contains("cut off"));
+        assert!(Contents::parse(mk_head(), cut).unwrap_err().to_string().contains("truncated"));
     }
 }
 

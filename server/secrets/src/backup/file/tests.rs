@@ -119,7 +119,7 @@ fn backup_file_contains_no_plaintext() {
 /// Opens a golden format 4 backup whose key is 32 bytes of 0x01. All future versions must be able
 /// to open it.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]
+#[expect(clippy::disallowed_methods, reason = "MUSTER_BLESS lets the test write its golden file")]
 fn golden_format_4_backup_still_opens() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/backup/file/format-4.muster");
     if std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1") && !path.exists() {

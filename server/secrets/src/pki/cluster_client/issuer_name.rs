@@ -24,7 +24,7 @@ pub(super) fn exactly(
         drop(parsed);
         return Ok(certificate);
     }
-    let broken = || PkiError::Mismatch { what: "a certificate that was just made can't be taken apart" };
+    let broken = || PkiError::Mismatch { what: "a newly issued certificate can't be parsed" };
     // The first match is the issuer: only version, serial number and algorithm precede it.
     let at = signed.windows(had.len()).position(|part| part == had).ok_or_else(broken)?;
     let content = content_of(signed).ok_or_else(broken)?;

@@ -243,7 +243,7 @@ fn inconsistent_cas_are_rejected() {
     assert_eq!(mismatch(foreign_root), "an intermediate was not signed by the root");
     let mut swapped = parts_of(&fleet);
     std::mem::swap(&mut swapped.server, &mut swapped.node);
-    assert_eq!(mismatch(swapped), "an intermediate is not for its role");
+    assert_eq!(mismatch(swapped), "an intermediate has the wrong key usage for its role");
     let of = |certificate: &CertificateDer<'static>, key| Authority::from_parts(certificate.clone(), &key);
     let node = fleet.authority(Role::Node);
     let wrong_key = of(node.certificate(), other.authority(Role::Node).key());
@@ -252,7 +252,7 @@ fn inconsistent_cas_are_rejected() {
     assert!(matches!(no_key, Err(PkiError::Mismatch { .. })));
     let leaf = fleet.issue(&LeafTerms::node(NODE), NOW_MS).unwrap();
     let no_authority = of(&leaf.certified.chain[0], leaf.key.clone());
-    assert!(matches!(no_authority, Err(PkiError::Mismatch { what: "a certificate is not an authority's" })));
+    assert!(matches!(no_authority, Err(PkiError::Mismatch { what: "a certificate is not a CA certificate" })));
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 fn named(path: &Path, error: &io::Error) -> io::Error {
     let fix = match error.kind() {
         io::ErrorKind::PermissionDenied => "; kubeadm's keys belong to root: give a copy that this user can read",
-        io::ErrorKind::NotFound if path.is_symlink() => "; it is a link to nothing: copy the folder with `cp -rL`",
+        io::ErrorKind::NotFound if path.is_symlink() => "; it is a dangling symlink: copy the directory with `cp -rL`",
         _ => "",
     };
     io::Error::new(error.kind(), format!("{}: {error}{fix}", path.display()))

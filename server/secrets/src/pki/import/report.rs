@@ -79,7 +79,7 @@ pub struct FileProblem {
 pub enum Problem {
     /// A required file is missing.
     #[error(
-        "missing, and without it nothing can be joined; is this the directory /etc/kubernetes/pki of a control plane?"
+        "missing, and machines can't join without it; is this the directory /etc/kubernetes/pki of a control plane?"
     )]
     Missing,
     /// The file exceeds the size limit.
@@ -95,7 +95,7 @@ pub enum Problem {
         max: usize,
     },
     /// The PEM encoding is malformed.
-    #[error("not well-formed PEM; copy the file again, not its text")]
+    #[error("not well-formed PEM; copy the file itself instead of pasting its text")]
     NotPem,
     /// The file contains no PEM certificate.
     #[error("holds no certificate in PEM; `openssl x509 -inform der` converts a binary one")]
@@ -105,7 +105,8 @@ pub enum Problem {
     NotACertificate,
     /// A certificate in a CA file is not a CA certificate.
     #[error(
-        "holds a certificate that is not an authority's (basicConstraints without CA:TRUE); only authorities belong in this file"
+        "holds a certificate that is not a CA certificate (basicConstraints without CA:TRUE); only CAs belong in \
+         this file"
     )]
     NotAnAuthority,
     /// A CA certificate lacks the `keyCertSign` key usage.
@@ -130,7 +131,7 @@ pub enum Problem {
     #[error("is encrypted with a passphrase, which kubeadm cannot read; decrypt it with `openssl pkey`")]
     EncryptedKey,
     /// The key's algorithm or size is unsupported.
-    #[error("holds a key that cannot be used: RSA with 2048 to 8192 bits, P-256, P-384 and P-521 can")]
+    #[error("holds an unsupported key: use RSA with 2048 to 8192 bits, P-256, P-384 or P-521")]
     UnusableKey,
     /// The key is an Ed25519 key. kubeadm and the API server load only RSA and ECDSA keys
     /// (client-go's `keyutil`).
@@ -147,16 +148,16 @@ pub enum Problem {
         certificate_file: &'static str,
     },
     /// The private key is present, but its certificate is missing.
-    #[error("is there without its certificate {certificate_file}; copy that too")]
+    #[error("is present without its certificate {certificate_file}; copy that too")]
     KeyWithoutCertificate {
         /// The name of the missing certificate file.
         certificate_file: &'static str,
     },
     /// The file contains no PEM public key.
-    #[error("holds no PUBLIC KEY in PEM; make it with `openssl pkey -in sa.key -pubout`")]
+    #[error("holds no PUBLIC KEY in PEM; create it with `openssl pkey -in sa.key -pubout`")]
     NotAPublicKey,
     /// The public key does not match the private key.
-    #[error("is not the public half of {key_file} (take both from one control plane)")]
+    #[error("is not the public key of {key_file} (take both from one control plane)")]
     PublicKeyOfAnother {
         /// The name of the private key file.
         key_file: &'static str,

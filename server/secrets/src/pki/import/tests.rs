@@ -184,8 +184,9 @@ fn mismatched_keys_are_rejected() {
     let text = import(&files, NOW_MS).unwrap_err().to_string();
     assert_eq!(
         text,
-        "ca.key: is not the key of the first certificate in ca.crt (take both from one control plane; in a chain, the one that \
-         signs comes first); sa.pub: is not the public half of sa.key (take both from one control plane)"
+        "ca.key: is not the key of the first certificate in ca.crt (take both from one control plane; in a chain, \
+         the one that signs comes first); sa.pub: is not the public key of sa.key (take both from one control \
+         plane)"
     );
 }
 

@@ -99,17 +99,21 @@ impl Document {
     pub(super) fn current(&self) -> Result<(&Cluster, &User), KubeconfigError> {
         let missing = |what: String| KubeconfigError::Missing(what);
         let wanted = self.current_context.as_deref().filter(|name| !name.is_empty());
-        let wanted = wanted
-            .ok_or_else(|| missing("it has no current-context: choose one with `kubectl config use-context`".into()))?;
+        let wanted = wanted.ok_or_else(|| {
+            missing("the kubeconfig has no current-context: choose one with `kubectl config use-context`".into())
+        })?;
         let contexts = self.contexts.iter().flatten().filter(|context| context.name == wanted);
         let context = only(contexts).ok_or_else(|| {
-            missing(format!("it has no context {wanted:?}, or several: choose one with `kubectl config use-context`"))
+            missing(format!(
+                "the kubeconfig has no context {wanted:?}, or several: choose one with `kubectl config use-context`"
+            ))
         })?;
         let Context { cluster, user } = &context.context;
         let clusters = self.clusters.iter().flatten().filter(|one| one.name == *cluster);
-        let found = only(clusters).ok_or_else(|| missing(format!("it has no cluster {cluster:?}, or several")))?;
+        let found =
+            only(clusters).ok_or_else(|| missing(format!("the kubeconfig has no cluster {cluster:?}, or several")))?;
         let users = self.users.iter().flatten().filter(|one| one.name == *user);
-        let login = only(users).ok_or_else(|| missing(format!("it has no user {user:?}, or several")))?;
+        let login = only(users).ok_or_else(|| missing(format!("the kubeconfig has no user {user:?}, or several")))?;
         Ok((&found.cluster, &login.user))
     }
 }

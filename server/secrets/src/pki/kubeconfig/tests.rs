@@ -111,7 +111,7 @@ fn forbidden_fields_are_rejected_by_name() {
     }
     let mut tree = mk(&pki, certified(&pki));
     tree["clusters"][1]["cluster"]["insecure-skip-tls-verify"] = false.into();
-    assert!(parse(&tree).is_ok(), "what is said to be off is off");
+    assert!(parse(&tree).is_ok(), "insecure-skip-tls-verify: false is allowed");
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn missing_or_ambiguous_entries_are_reported() {
     for (field, value) in [("current-context", Value::Null), ("current-context", "x".into()), ("users", json!([]))] {
         let mut tree = mk(&pki, user.clone());
         tree[field] = value;
-        assert!(refusal(&tree).starts_with("it has no "), "{field}");
+        assert!(refusal(&tree).starts_with("the kubeconfig has no "), "{field}");
     }
     let mut twice = mk(&pki, user);
     let copy = twice["users"][1].clone();
@@ -178,7 +178,7 @@ fn invalid_credentials_are_rejected_without_quoting_them() {
     assert!(refusal(&mk(&pki, json!({ "token": "canary\ncanary" }))).starts_with("token has"));
     for broken in ["token: [canary", "users: canary", "users: [{name: a, user: canary}]", "canary"] {
         let said = Kubeconfig::parse(broken).unwrap_err().to_string();
-        assert!(said.starts_with("it ") && !said.contains("canary"), "{said}");
+        assert!(said.starts_with("the kubeconfig ") && !said.contains("canary"), "{said}");
     }
     assert!(Kubeconfig::parse(&" ".repeat(BYTES_MAX + 1)).unwrap_err().to_string().contains("longer than"));
 }

@@ -60,7 +60,7 @@ fn hostname_matches_in_lists_unless_node_name_does() {
         state.nodes.get_mut(&id.into()).unwrap().facts.hostname = host.into();
     }
     assert_eq!((taken(&state, "h17", "", ""), taken(&state, "cp-1", "", "")), (vec![C.to_owned()], vec![A.to_owned()]));
-    assert!(resolve::node(&state, "node", "h17").is_err(), "a claim chooses nobody who is to be changed");
+    assert!(resolve::node(&state, "node", "h17").is_err(), "a self-reported hostname must not select a node to modify");
 }
 
 #[test]

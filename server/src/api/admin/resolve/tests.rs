@@ -32,7 +32,7 @@ fn ambiguous_cluster_prefix_error_lists_candidates() {
     state.clusters.insert(other.id.clone(), other);
     let said = find_cluster(&state, "cluster", "11111111").unwrap_err().to_string();
     assert!(
-        said.starts_with("cluster: \"11111111\" means 2") && said.contains("(prod)") && said.contains("(test)"),
+        said.starts_with("cluster: \"11111111\" has 2 matches") && said.contains("(prod)") && said.contains("(test)"),
         "{said}"
     );
     assert!(cluster(&state, "cluster", "").unwrap_err().to_string().contains("several"));
@@ -48,7 +48,7 @@ fn node_resolves_by_name_id_or_id_prefix() {
     let said = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
     assert!(said.starts_with("node: ") && said.contains(&format!("{A} (cp-1), {B}")), "{said}");
     assert!(matches!(node(&state, "node", "x"), Err(OperationError::NotFound(_))));
-    assert!(node(&state, "node", "").unwrap_err().to_string().contains("is needed"));
+    assert!(node(&state, "node", "").unwrap_err().to_string().contains("is required"));
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn id_prefix_equal_to_another_hostname_is_ambiguous() {
     assert!(node(&state, "node", "db01cafe").is_ok());
     state.nodes.get_mut(&B.into()).unwrap().facts.hostname = "db01cafe".into();
     let said = node(&state, "node", "db01cafe").unwrap_err().to_string();
-    assert!(said.contains("means 2") && said.contains(B), "{said}");
+    assert!(said.contains("has 2 matches") && said.contains(B), "{said}");
 }
 
 #[test]
@@ -99,6 +99,6 @@ fn ambiguity_error_limits_listed_candidates() {
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));
     }
     let said = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
-    assert!(said.contains("means 20 of them") && said.contains('…'), "{said}");
+    assert!(said.contains("has 20 matches") && said.contains('…'), "{said}");
     assert_eq!(said.matches("6e0f3a51-").count(), CANDIDATES_SHOWN);
 }

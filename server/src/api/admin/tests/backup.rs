@@ -52,7 +52,7 @@ async fn backup_is_audited_before_it_is_streamed() {
         .events
         .iter()
         .find(|event| event.reason.word() == "BackupReleased")
-        .expect("it is in the backup");
+        .expect("the backup contains its own event");
     assert!(told.warning && told.message.contains("operator/first") && told.message.contains("server/1"), "{told:?}");
     // A retry with the same request id streams the backup again but records no second event.
     take(&served, &key).await;

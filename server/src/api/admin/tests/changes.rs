@@ -71,7 +71,7 @@ async fn request_id_is_idempotent_and_rejects_different_body() {
     let body = CreateClusterRequest { request_id: String::new(), spec: Some((&spec()).into()), manifests: None };
     let refused = served.admin.create_cluster(served.ask(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
-    assert!(refused.message().starts_with("request_id: is needed"), "{refused}");
+    assert!(refused.message().starts_with("request_id: is required"), "{refused}");
     let list = async |cluster: &str| {
         let body = ListClustersRequest { cluster: cluster.into() };
         served.admin.list_clusters(served.ask(body)).await.unwrap().into_inner().items
@@ -149,13 +149,13 @@ async fn node_approve_lock_deny_and_remove_lifecycle() {
 
     served.enrol(B).await;
     let denied = served.admin.deny_node(served.ask(node_request("r8", B))).await.unwrap().into_inner();
-    let message = format!("a test; if that was a mistake, `muster node remove {B}` lets it ask again");
+    let message = format!("a test; if that was a mistake, `muster node remove {B}` lets it enrol again");
     assert_eq!((denied.phase().as_str_name(), denied.message), ("Denied", message));
     let removed = served.admin.remove_node(served.ask(node_request("r9", A))).await.unwrap().into_inner();
-    assert_eq!((removed.name.as_str(), removed.next.as_str()), ("cp-1", ""), "the last that was seen of it");
+    assert_eq!((removed.name.as_str(), removed.next.as_str()), ("cp-1", ""), "the node's last known state");
     assert!(list("cp-1").await.is_empty());
     let retried = served.admin.remove_node(served.ask(node_request("r9", A))).await.unwrap().into_inner();
-    assert_eq!(retried.id, A, "a retry of a removal is answered though nothing is left");
+    assert_eq!(retried.id, A, "a retried removal succeeds after the node is gone");
     let refused = served.admin.remove_node(served.ask(node_request("r10", A))).await.unwrap_err();
     assert_eq!(refused.code(), Code::NotFound);
     served.stop().await;

@@ -24,7 +24,7 @@ async fn cluster_deletion_removes_nodes_and_frees_name() {
     assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "ClusterInUse"));
     assert!(refused.message().contains("cp1") && refused.message().contains("--force"), "{refused}");
     let refused = served.admin.delete_cluster(served.ask(delete("r3", "", true))).await.unwrap_err();
-    assert_eq!(refused.code(), Code::InvalidArgument, "the only one there is, is not meant by saying nothing");
+    assert_eq!(refused.code(), Code::InvalidArgument, "an empty name must not select the only cluster");
 
     // Repeat the request, as a client would after a lost response.
     for _ in 0..2 {

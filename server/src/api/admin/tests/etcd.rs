@@ -45,7 +45,11 @@ async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
     let made = served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap().into_inner();
     let cluster = made.cluster.unwrap();
     assert_eq!(cluster.etcd, None);
-    assert_eq!(served.removes("r2", "a").await.unwrap_err().code(), Code::FailedPrecondition, "nothing was seen yet");
+    assert_eq!(
+        served.removes("r2", "a").await.unwrap_err().code(),
+        Code::FailedPrecondition,
+        "etcd has not been observed yet"
+    );
     let members =
         |c_healthy| vec![watched("a", "cp1", true), watched("b", "cp2", true), watched("c", "cp3", c_healthy)];
     served.sees(&cluster.id, members(false)).await;
@@ -54,12 +58,12 @@ async fn etcd_member_is_removed_unless_quorum_would_be_lost() {
     assert_eq!(served.removes("r4", "d").await.unwrap_err().code(), Code::NotFound);
     let refused = served.removes("r5", "a").await.unwrap_err();
     assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "Etcd"));
-    assert!(refused.message().contains("etcd would stop; bring another member back"), "{refused}");
+    assert!(refused.message().contains("etcd would lose quorum; bring another member back"), "{refused}");
 
     let told = served.removes("r6", "0xC").await.unwrap().etcd.unwrap();
     assert_eq!(told.members.iter().map(|one| one.removing).collect::<Vec<_>>(), [false, false, true]);
     served.sees(&cluster.id, vec![watched("a", "cp1", true), watched("b", "cp2", true)]).await;
-    let again = served.removes("r6", "0xC").await.expect("a retry after it is gone is answered as before");
+    let again = served.removes("r6", "0xC").await.expect("a retry after the removal gets the original reply");
     assert_eq!(again.etcd.unwrap().members.len(), 2);
 
     let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner().items;

@@ -153,7 +153,7 @@ pub(super) fn approval(request_id: &str, seen: &Node, name: &str) -> ApproveNode
 
 /// Returns the next item of a stream, or `None` at its end. Panics on timeout.
 pub(super) async fn next<T>(stream: &mut Streamed<T>) -> Option<Result<T, Status>> {
-    tokio::time::timeout(SOON, stream.next()).await.expect("nothing came")
+    tokio::time::timeout(SOON, stream.next()).await.expect("timed out waiting for a stream item")
 }
 
 /// Returns the reason code from the metadata of an error status.

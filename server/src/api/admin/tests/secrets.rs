@@ -53,6 +53,6 @@ fn rendered_views_contain_no_secrets() {
         shown.extend(forms(&wire::event::render(&state, event)));
     }
     shown.extend(forms(&overview::of_state(&state, NOW_MS, "")));
-    assert!(shown.len() > 10_000, "little was shown: {}", shown.len());
+    assert!(shown.len() > 10_000, "too little output to check: {}", shown.len());
     assert_eq!(canaries_in(&shown), Vec::<&str>::new());
 }

@@ -140,7 +140,7 @@ async fn single_voter_keeps_leadership_and_takes_raft_snapshot() {
     assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "CannotLead"));
     for (from, to) in [(0, 1), (2, 3)] {
         let done = served.admin.transfer_leader(served.ask(transfer("r3", from, to))).await.unwrap().into_inner();
-        assert_eq!(done.leader_id, 1, "it leads, or leadership moved already: nothing is to do");
+        assert_eq!(done.leader_id, 1, "the transfer is a no-op if the target leads or leadership has already moved");
     }
     let applied = served.server().ledger.status().applied_index.unwrap();
     let request = TakeSnapshotRequest { request_id: "r4".into() };

@@ -58,7 +58,7 @@ impl Watcher {
                 return changes;
             }
         }
-        panic!("nothing came");
+        panic!("no change arrived");
     }
 
     async fn item(&mut self) -> Item {

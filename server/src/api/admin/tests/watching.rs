@@ -78,11 +78,11 @@ async fn slow_event_watcher_gets_data_loss_error() {
     let lost = loop {
         match next(&mut stream).await {
             Some(Ok(event)) => {
-                assert_eq!(event.sequence, reached + 1, "a gap was not told");
+                assert_eq!(event.sequence, reached + 1, "a gap was not reported");
                 reached = event.sequence;
             }
             Some(Err(status)) => break status,
-            None => panic!("it ended without a word"),
+            None => panic!("the stream ended without an error"),
         }
         assert!(reached < kept, "nothing was lost");
     };

@@ -37,7 +37,7 @@ pub(super) async fn check_position(stream: &NodeStream, shown: &[u8]) -> Result<
     let is_lost = server.ledger.has_lost(position, CATCH_UP_TIMEOUT).await;
     let command = RecordLostEntries { node: node.clone(), issued_ms };
     if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.ledger.read(|it| command.is_new(it)) {
-        tracing::error!(%node, index = position.index, "the fleet's data has gone back in time: all clusters are paused");
+        tracing::error!(%node, index = position.index, "the fleet's data was rolled back: all clusters are paused");
         server.ledger.propose(command).await.map_err(status::of_propose)?;
     }
     Ok(())

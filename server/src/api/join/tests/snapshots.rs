@@ -83,7 +83,10 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     assert!(!server.snapshots.disk().path(&id).unwrap().exists());
     put(honest.clone()).await.unwrap();
     assert!(matches!(put(honest).await, Err(SignError::Refused(_))), "twice");
-    assert!(server.snapshot(2, SnapshotAsk::Read { id, offset: 0 }).await.is_err(), "it is no keeper");
+    assert!(
+        server.snapshot(2, SnapshotAsk::Read { id, offset: 0 }).await.is_err(),
+        "server 2 does not store this snapshot"
+    );
     founded.stop().await;
 }
 

@@ -23,7 +23,7 @@ fn credentials_show_expiry_and_warn_before_it() {
     assert!(warned(shown(Some(0))).unwrap().contains("has expired"));
     let wire = shown(None);
     assert_eq!(wire.credentials.clone().unwrap().not_after, None);
-    assert_eq!(warned(wire), None, "of a token nobody knows the end");
+    assert_eq!(warned(wire), None, "a token's expiry is unknown");
 }
 
 #[test]
@@ -31,7 +31,7 @@ fn spec_round_trips_and_missing_spec_is_rejected() {
     let stored = mk_spec();
     assert_eq!(parse_spec(Some((&stored).into())).unwrap(), stored);
     for none in [None, Some(WireSpec::default())] {
-        assert!(parse_spec(none).unwrap_err().to_string().starts_with("spec: is needed"));
+        assert!(parse_spec(none).unwrap_err().to_string().starts_with("spec: is required"));
     }
     let said = parse_spec(Some(WireSpec { json: r#"{"pools":[{"name":"w"}]}"#.into() })).unwrap_err().to_string();
     assert!(said.starts_with("spec.pools[0]: missing field `role`"), "{said}");

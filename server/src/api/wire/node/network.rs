@@ -34,7 +34,7 @@ fn advice(state: &State, cluster: &Cluster) -> (String, String) {
     match cluster.manifests().map(|manifests| &manifests.outcome) {
         Some(ManifestsOutcome::Waiting) => ("the cluster's manifests are not applied yet".to_owned(), describe),
         Some(ManifestsOutcome::Failed(_)) => {
-            (format!("the cluster's manifests could not be applied, and `{describe}` says why"), describe)
+            (format!("the cluster's manifests could not be applied, and `{describe}` shows why"), describe)
         }
         None if !is_elsewhere => {
             let advice = format!(
@@ -45,7 +45,7 @@ fn advice(state: &State, cluster: &Cluster) -> (String, String) {
         }
         Some(ManifestsOutcome::Applied) | None => {
             let advice =
-                format!("its Pod may be starting. If this lasts, look with {first}`kubectl get pods -A -o wide`");
+                format!("its Pod may be starting. If this persists, check with {first}`kubectl get pods -A -o wide`");
             (advice, kubeconfig)
         }
     }

@@ -88,7 +88,7 @@ fn denied_node_has_no_cluster_or_pool() {
     pending(&mut state, ID);
     state.apply_command(NOW_MS, DenyNode { node: ID.into(), reason: "not ours".into() }).unwrap();
     let shown = view(&state, ID);
-    let message = format!("not ours; if that was a mistake, `muster node remove {ID}` lets it ask again");
+    let message = format!("not ours; if that was a mistake, `muster node remove {ID}` lets it enrol again");
     assert_eq!((shown.phase().as_str_name(), shown.message, shown.pool.as_str()), ("Denied", message, ""));
     assert_eq!((shown.next.as_str(), cluster_of(&state.nodes[&ID.into()])), ("", None));
 }

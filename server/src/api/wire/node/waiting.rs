@@ -22,18 +22,18 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let (twin, undoable, former) = (state.twin_of(machine), state.undoable(machine), state.returns_as(machine));
     let to = suggested.as_ref();
     let (message, options) = match (undoable, twin) {
-        _ if shown.probed => ("it is being asked whether it is still there; if not, this entry goes".to_owned(), None),
+        _ if shown.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
         (Some(was), _) => {
             let why = state.removed_nodes.get(&was.id).map_or("", |removed| &removed.reason);
             let text = format!(
-                "it was removed as {} ({why}); if that was a mistake and it is unchanged, --undo lets it go on as that",
+                "it was removed as {} ({why}); if that was a mistake and it is unchanged, --undo restores that node",
                 was.label()
             );
             (text, Some(" --undo".to_owned()))
         }
         (None, Some(twin)) => beside_twin(state, machine, twin, to),
         (None, None) if conflict.is_some() => (
-            "no single node has its marks: compare the fingerprint, then approve it".to_owned(),
+            "no single node matches its hardware identifiers: compare the fingerprint, then approve it".to_owned(),
             Some(if holder(state, to).is_some() { beside(state, to) } else { destination(state, to) }),
         ),
         (None, None) => (shown.message.clone(), Some(destination(state, to))),
@@ -43,7 +43,8 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let refused = state.why_token_was_refused(&machine.facts);
     let lasting = claim.map(|(node, claim)| not_by_itself(node, claim));
     let lacked = twin.map(|twin| twin.node).filter(|node| state.lacks_lasting_key(machine, node));
-    let lasting = lasting.or(lacked.map(|node| format!("it has not proved the lasting key that {} has", node.label())));
+    let lasting =
+        lasting.or(lacked.map(|node| format!("it has not proved that it holds the device key of {}", node.label())));
     let remarks =
         [lasting, forgotten(state, machine, twin), like_removed(state, machine), almost_listed(state, machine)];
     let was_removed = state.removed_like(&machine.identity.key, &machine.facts).is_some();
@@ -79,9 +80,9 @@ fn not_by_itself(node: &Node, claim: Claim) -> String {
         Claim::ComesBack => "that node is locked",
         Claim::Copied => "that key was copied",
         Claim::NotAllowed => "its pool does not allow keys in the firmware any more",
-        Claim::NobodyToAsk => "the agent of that node ran with --once, so nobody knows whether it is gone",
+        Claim::NobodyToAsk => "the agent of that node ran with --once, so Muster cannot check whether it is gone",
     };
-    format!("it has the lasting key of {}, but {why}", node.label())
+    format!("it has the device key of {}, but {why}", node.label())
 }
 
 /// Suggests a name for a pending machine in the given cluster and pool, or by default in its
@@ -145,27 +146,33 @@ fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Sugges
     let hindrance = state.why_not_replaceable(&node.id);
     let (verdict, options) = match likeness {
         Likeness::Same | Likeness::Unclear if !node.is_proven() => return (machine.message.clone(), Some(replace())),
-        Likeness::Probed => ("is being asked whether it is still there".to_owned(), None),
-        Likeness::Another => ("has answered since: they are two machines".to_owned(), Some(beside(state, to))),
+        Likeness::Probed => ("is being probed".to_owned(), None),
+        Likeness::Another => ("has responded since: they are two machines".to_owned(), Some(beside(state, to))),
         Likeness::ReadyInCluster => {
-            let text = "is silent, but its Node is Ready: after a reboot that ends within about a minute. If both machines \
-                        exist, approve it with --beside";
+            let text = "is not responding, but its Node is Ready: after a reboot, that changes within about a minute. If \
+                 both machines exist, approve it with --beside";
             (text.to_owned(), None)
         }
         Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => {
-            ("is silent, and the only control plane of its cluster: see docs/machines.md".to_owned(), None)
+            ("is not responding, and is the only control plane of its cluster: see docs/machines.md".to_owned(), None)
         }
         Likeness::Same if hindrance.is_some() => (
-            format!("is silent: it seems to be that machine, with new keys. But {}", hindrance.unwrap_or_default()),
+            format!(
+                "is not responding: it seems to be that machine, with new keys. But {}",
+                hindrance.unwrap_or_default()
+            ),
             None,
         ),
         Likeness::Same if node.locked.is_none() && holder(state, to).is_none_or(|holder| holder.id == node.id) => (
-            format!("is silent: it seems to be that machine of cluster {}, with new keys", cluster_name(state, node)),
+            format!(
+                "is not responding: it seems to be that machine of cluster {}, with new keys",
+                cluster_name(state, node)
+            ),
             Some(replace()),
         ),
         Likeness::Same | Likeness::Unclear => {
-            let text = "is silent, but that is not enough to tell: compare the two, then approve it with --beside if both \
-                        machines exist, or with --replace if it is the same one";
+            let text = "is not responding, but that is inconclusive: compare the two, then approve it with --beside if \
+                 both machines exist, or with --replace if it is the same one";
             (text.to_owned(), None)
         }
     };
@@ -193,14 +200,17 @@ fn beside(state: &State, to: Option<&Suggestion>) -> String {
 fn like_removed(state: &State, machine: &Node) -> Option<String> {
     let key = &machine.identity.key;
     let was = state.removed_like(key, &machine.facts).filter(|was| !was.keys.contains(key))?;
-    Some(format!("a machine with its marks and another key was removed as {} ({})", was.label, was.reason))
+    Some(format!(
+        "a machine with the same hardware identifiers and another key was removed as {} ({})",
+        was.label, was.reason
+    ))
 }
 
 /// Returns a note if the machine has proved that the fleet's data was rolled back.
 fn forgotten(state: &State, machine: &Node, twin: Option<Twin<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
-    let lost = if twin.is_some() { "its present key" } else { "this node, which may be at work in its cluster" };
-    has_proved.then(|| format!("the fleet's data has gone back in time and has forgotten {lost} (docs/operations.md)"))
+    let lost = if twin.is_some() { "its current key" } else { "this node, which may still be running in its cluster" };
+    has_proved.then(|| format!("the fleet's data was rolled back and has no record of {lost} (docs/operations.md)"))
 }
 
 /// Returns the `muster node approve` options that place the machine. Upper-case placeholders mark

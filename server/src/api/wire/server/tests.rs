@@ -146,7 +146,7 @@ fn leader_without_quorum_is_flagged() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), silent(2), silent(3)]);
     let shown = items(&mk_state(), &status, Which::Present);
     assert_eq!(shown[0].state().as_str_name(), "Leader");
-    assert!(shown[0].message.contains("no majority"), "{}", shown[0].message);
+    assert!(shown[0].message.contains("no quorum"), "{}", shown[0].message);
     assert_eq!(items(&mk_state(), &leader_view(), Which::One(1))[0].message, "");
 }
 
@@ -188,6 +188,6 @@ fn large_clock_offset_is_reported() {
         render(&state, &status, 2).message
     };
     assert_eq!([0, 29_000, -29_000].map(said), [""; 3]);
-    assert_eq!(said(3_600_000), "its clock is 60 minutes ahead of what most voters' clocks say: set it");
-    assert_eq!(said(-30 * 86_400_000), "its clock is 30 days behind what most voters' clocks say: set it");
+    assert_eq!(said(3_600_000), "its clock is 60 minutes ahead of the clocks of most voters: correct it");
+    assert_eq!(said(-30 * 86_400_000), "its clock is 30 days behind the clocks of most voters: correct it");
 }

@@ -66,7 +66,7 @@ fn bootstrap_token_shows_lifecycle_state() {
     assert_eq!(shown(BootstrapTokenState::Ending, token.expires_ms), "Ending");
     assert_eq!(shown(BootstrapTokenState::Deleted, token.expires_ms), "Deleted");
     let first = bootstrap(&state, &state.bootstrap_tokens[&"aaaaaa".into()], NOW_MS + 86_400_000 * 400);
-    assert_eq!((first.state().as_str_name(), first.expires), ("Minted", None), "it begins to live at init");
+    assert_eq!((first.state().as_str_name(), first.expires), ("Minted", None), "its lifetime starts at init");
     assert_eq!((first.role.as_str(), first.kind.as_str()), ("worker", "bootstrap"));
 }
 

@@ -60,7 +60,7 @@ fn node_whose_permit_was_freed_retries_after_reconnect() {
         world.state.apply_command(world.now_ms, report).expect("begun");
         world.attached.remove(&holder);
         world.conduct();
-        assert!(world.node(name).failure.is_none(), "silence alone fails nothing");
+        assert!(world.node(name).failure.is_none(), "a disconnect alone must not fail the step");
         let free = FreePermit { cluster: world.cluster.clone(), kind, holder: holder.clone(), reason: String::new() };
         world.state.apply_command(world.now_ms, free).expect("freed");
         world.conduct();

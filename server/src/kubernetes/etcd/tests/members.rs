@@ -28,7 +28,7 @@ use crate::{
 /// The startup timeout, long enough for a heavily loaded machine.
 const UP_WITHIN: Duration = Duration::from_secs(40);
 
-#[expect(clippy::disallowed_methods, reason = "the environment says where the lab is")]
+#[expect(clippy::disallowed_methods, reason = "the lab directory comes from the environment")]
 fn program() -> PathBuf {
     PathBuf::from(std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`"))
         .join("bin/etcd")

@@ -95,7 +95,7 @@ impl World {
             }
             steps.iter().for_each(|step| self.take(step));
         }
-        panic!("the plan does not come to an end: {:?}", self.plan());
+        panic!("the plan does not converge: {:?}", self.plan());
     }
 
     #[track_caller]
@@ -310,7 +310,7 @@ impl World {
         let (voters, learners) = (wanted(ServerStanding::Voter), wanted(ServerStanding::Learner));
         assert_eq!(self.voters(), voters);
         assert_eq!(self.members().into_iter().collect::<BTreeSet<_>>(), voters.union(&learners).copied().collect());
-        assert!(voters.iter().all(|id| self.state.holds_data_keys(*id)), "a voter can open nothing");
+        assert!(voters.iter().all(|id| self.state.holds_data_keys(*id)), "a voter lacks the data keys");
         assert!(!self.state.is_epoch_due());
         assert!(!self.status.joint);
     }

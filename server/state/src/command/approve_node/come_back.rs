@@ -62,7 +62,7 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     state.node_event(
         false,
         Reason::NodeCameBack,
-        format!("its machine enrolled as {new} and goes on with its record {whence}"),
+        format!("the machine enrolled as {new} and resumes with its record {whence}"),
         &old,
     );
 }

@@ -130,7 +130,7 @@ impl Enrol {
         let conflict = twin.map(|(what, other)| {
             if other.is_proven() {
                 return format!(
-                    "it shows the same {what} as {}: an operator decides whether it is that machine",
+                    "it has the same {what} as {}: a user must decide whether it is that machine",
                     other.label()
                 );
             }
@@ -140,18 +140,21 @@ impl Enrol {
         let named = named.filter(|holder| !holder.is_proven()).map(|holder| self.words_on_return(holder, "same name"));
         let proved = self.worker(state).map(|worker| {
             let label = worker.label();
-            format!("it has the lasting key of {label}, and is let in by itself once that node is gone, unless the key was copied")
+            format!(
+                "it has the device key of {label}, and is approved automatically once that node is gone, unless \
+                 the key was copied"
+            )
         });
         Standing::Pending { suggested, from: self.from.clone(), conflict: proved.or(conflict).or(named) }
     }
 
     /// Builds the note for an approver about a machine that appears to be a node from the backup.
     fn words_on_return(&self, record: &Node, what: &str) -> String {
-        let key = if record.identity.previous.contains(&self.key) { "this very key" } else { "another key" };
+        let key = if record.identity.previous.contains(&self.key) { "the same key" } else { "another key" };
         let (says, goes_on) = if self.facts.was_node == record.id.as_str() {
-            ("says that it was that node", "it goes on as that")
+            ("reports that it was that node", "it resumes as that node")
         } else {
-            ("does not remember to have been that node", "it joins anew in its place")
+            ("has no record of being that node", "it joins as a replacement")
         };
         let label = record.label();
         format!(
@@ -196,11 +199,13 @@ impl State {
     pub fn why_token_was_refused(&self, facts: &Facts) -> Option<String> {
         let id = match facts.refused_token.as_str() {
             "" => return None,
-            claim::MALFORMED_TOKEN => return Some("its enrolment token is malformed: copy it whole".to_owned()),
+            claim::MALFORMED_TOKEN => {
+                return Some("its enrolment token is malformed: copy the complete token".to_owned());
+            }
             id => claim::word(id),
         };
         let Some(token) = self.enrolment_tokens.get(&id.as_str().into()) else {
-            return Some(format!("enrolment token {id} is not known: it is mistyped, or of another fleet"));
+            return Some(format!("enrolment token {id} is not known: it is mistyped, or belongs to another fleet"));
         };
         let fits =
             check_token(token, self.now_ms).and_then(|()| check_fit(facts, &self.cluster(&token.cluster)?.spec, token));
@@ -211,7 +216,8 @@ impl State {
                 format!("enrolment token {id} is for {}, which is another machine", holder.label())
             }
             (Ok(_), None) => format!(
-                "enrolment token {id} was refused and would fit now: if its secret part is not mistyped, start the agent again"
+                "enrolment token {id} was rejected but would be valid now: check its secret for typos, then \
+                 restart the agent"
             ),
         })
     }
@@ -222,26 +228,26 @@ impl State {
 fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -> Result<&'a Pool, Refusal> {
     let mismatch = |problem: String| Err(Refusal::TokenMismatch { token: token.id.clone(), problem });
     let Some(pool) = spec.pool(&token.pool) else {
-        return mismatch(format!("its pool {:?} is no more", token.pool));
+        return mismatch(format!("its pool {:?} no longer exists", token.pool));
     };
     let wanted = facts.wanted_role.as_str();
     if !wanted.is_empty() && wanted != "auto" && wanted != pool.role.to_string() {
-        return mismatch(format!("it is for a {}, the machine asks for {}", pool.role, claim::word(wanted)));
+        return mismatch(format!("it is for a {}, but the machine requests {}", pool.role, claim::word(wanted)));
     }
     if !facts.fit(&token.selector) {
-        return mismatch("the machine is not the one its selector names".into());
+        return mismatch("the machine does not match the token's selector".into());
     }
     let Some(name) = &token.node_name else { return Ok(pool) };
     let asked = facts.wanted_node_name.as_str();
     if !asked.is_empty() && asked != name.as_str() {
-        return mismatch(format!("it is bound to node {name}, the machine asks for {:?}", claim::word(asked)));
+        return mismatch(format!("it is bound to node {name}, but the machine requests {:?}", claim::word(asked)));
     }
     match spec.named_node(name) {
         Some((its, _)) if its.name != pool.name => {
-            mismatch(format!("node {name} is in pool {:?} by now, the token is for {:?}", its.name, pool.name))
+            mismatch(format!("node {name} is now in pool {:?}, but the token is for {:?}", its.name, pool.name))
         }
         Some((_, node)) if !facts.fit(&node.selector) => {
-            mismatch("the machine is not the one the cluster file names for this node".into())
+            mismatch("the machine does not match this node's selector in the cluster file".into())
         }
         Some(_) | None => Ok(pool),
     }

@@ -52,12 +52,12 @@ pub(super) fn look_for_others(state: &mut State, id: &NodeId, is_new: bool) {
     let Some(node) = state.holder_of(&key).filter(|node| state.lasting_key_of(node).is_some()) else { return };
     if state.worker_of(&key, &machine.facts).is_none() {
         let holder = node.id.clone();
-        return state.note_copy(&holder, &format!("machine {id} has proved it on other hardware"));
+        return state.note_copy(&holder, &format!("machine {id} used it on different hardware"));
     }
     // If an existing entry enrols again while another entry is not being probed, two running
     // machines have the key.
     let rival = state.waiting_with(&key).find(|other| !is_new && other.id != *id && other.probed_ms.is_none());
-    if let Some(evidence) = rival.map(|rival| format!("machines {id} and {} have both proved it", rival.id)) {
+    if let Some(evidence) = rival.map(|rival| format!("machines {id} and {} both used it", rival.id)) {
         let holder = node.id.clone();
         return state.note_copy(&holder, &evidence);
     }
@@ -98,8 +98,8 @@ fn go_on(state: &mut State, id: &NodeId, new: Identity, facts: Facts, from: &str
     })?;
     token.iter().for_each(|token| state.end_bootstrap_token(token));
     let by = format!("a machine at {from} with key {key}");
-    state.add_audit_record(Action::new(by, "Enrol", format!("the lasting key of node {label} ({id})")));
-    let text = format!("its machine has proved its lasting key, and joins again with key {key}");
+    state.add_audit_record(Action::new(by, "Enrol", format!("the device key of node {label} ({id})")));
+    let text = format!("the machine authenticated with its device key and rejoins with key {key}");
     state.node_event(false, Reason::NodeCameBack, text, id);
     state.touch(id);
     Ok(())

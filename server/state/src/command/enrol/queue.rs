@@ -8,10 +8,10 @@ use crate::{
 pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     let (all, same) = state.index.queued(from);
     if all >= limits::PENDING_MAX {
-        return Err(Refusal::full("machines that wait for approval", limits::PENDING_MAX));
+        return Err(Refusal::full("machines pending approval", limits::PENDING_MAX));
     }
     if same >= limits::PENDING_PER_ADDRESS_MAX {
-        let what = format!("machines from {from} that wait for approval");
+        let what = format!("machines from {from} pending approval");
         return Err(Refusal::Full { what, limit: limits::PENDING_PER_ADDRESS_MAX as u64 });
     }
     Ok(())

@@ -20,17 +20,17 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
         return Err(Refusal::SeenDiffers { what: "the identity key".into() });
     }
     if node.placement().is_none() {
-        return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
+        return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been approved".into() });
     }
     if node.identity.previous.contains(key) {
         // A newer key has already been used, so this one comes from a clone or from a restored
         // disk.
-        let reason = "a key of an earlier generation was used again: the key was copied, or the disk was put back; then remove the node and approve \
-                      its machine anew";
-        let of_lasting_key = "a key of an earlier generation was used again: a second machine has its lasting key, or has copied \
-                              its other keys. Remove the node, and see docs/diskless.md";
+        let reason = "a key of an earlier generation was used again: the key was copied, or the disk was restored; if \
+             restored, remove the node and approve its machine again";
+        let of_lasting_key = "a key of an earlier generation was used again: a second machine has its device key, or has copied its \
+             other keys. Remove the node, and see docs/diskless.md";
         let reason = if node.identity.lasting_key.is_some() { of_lasting_key } else { reason };
-        state.note_copy(id, "a machine has used keys that the node had before");
+        state.note_copy(id, "a machine used the node's previous keys");
         lock_as_copied(state, id, reason);
         return Ok(());
     }
@@ -61,7 +61,7 @@ fn bind(state: &mut State, id: &NodeId, proved: ProvedKey) -> Result<(), Refusal
     let node = state.node(id)?;
     if node.identity.lasting_key.is_some() {
         let by = format!("node {} ({id})", node.label());
-        let text = format!("lasting key {} in its firmware is bound to it", proved.key);
+        let text = format!("firmware device key {} was bound to the node", proved.key);
         state.add_audit_record(Action::new(by, "RenewIdentity", text.clone()));
         state.node_event(false, Reason::IdentityProved, text, id);
         state.touch(id);

@@ -59,7 +59,8 @@ pub(in crate::command) fn notice_instance(state: &mut State, id: &NodeId, hostna
         // Reset, so that the first agent after an unlock does not count as returning.
         node.instances = Instances::default();
         let reason = format!(
-            "two agents use its key at the same time, {hosts}: end one of them, or run `muster-agent reset` where the disk is a copy"
+            "two agents use its key at the same time, {hosts}: stop one of them, or run `muster-agent reset` on \
+             the cloned machine"
         );
         lock_as_copied(state, id, &reason);
     } else {

@@ -98,8 +98,8 @@ fn doubtful(node: &Node) -> Option<String> {
         |seen: &&JudgedRequest| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
     let seen = node.requests.iter().find(is_it)?;
     Some(format!(
-        "certificate request {} (uid {}, {}) was approved, and the join that it was for has failed: look whether the machine has that \
-         certificate, in /var/lib/kubelet/pki; if it has not, somebody else has, in the name of this node",
+        "certificate request {} (uid {}, {}) was approved, but the join failed: check that the certificate is in \
+         /var/lib/kubelet/pki on the machine; if it is not, someone else holds a certificate for this node",
         seen.name, seen.uid, seen.digest
     ))
 }

@@ -13,7 +13,7 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
     }
     let token = node.has_joined().then(|| node.bootstrap_token.clone()).flatten();
     let place = node.placement().cloned();
-    let text = format!("step {} is done after {} ms", at.kind.step_id(), at.elapsed_ms);
+    let text = format!("step {} completed in {} ms", at.kind.step_id(), at.elapsed_ms);
     state.node_event(false, Reason::StepDone, text, at.node);
     token.iter().for_each(|token| state.end_bootstrap_token(token));
     if let Some(place) = place {
@@ -69,10 +69,15 @@ pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &No
     if voter || is_elsewhere {
         permit.evidence_wanted = false;
         permit.holder = None;
-        let why = if is_elsewhere { "etcd is outside of the cluster" } else { "its etcd member votes" };
+        let why = if is_elsewhere { "the cluster uses external etcd" } else { "its etcd member is a voter" };
         state.node_event(false, Reason::PermitReleased, why.into(), id);
     } else {
-        state.node_event(true, Reason::EvidenceWanted, "permit etcd-join stays until etcd shows no learner".into(), id);
+        state.node_event(
+            true,
+            Reason::EvidenceWanted,
+            "permit etcd-join is held until etcd shows no learner".into(),
+            id,
+        );
         state.want_etcd_evidence(cluster, id, abandoned);
     }
 }

@@ -12,10 +12,10 @@ pub(super) fn check_step(before: &State, after: &State) {
     for (id, cluster) in &after.clusters {
         let Some(was) = before.clusters.get(id) else { continue };
         let view = cluster.etcd.clone().unwrap_or_default();
-        assert!(view.members.windows(2).all(|pair| pair[0].member.id <= pair[1].member.id), "members in disorder");
+        assert!(view.members.windows(2).all(|pair| pair[0].member.id <= pair[1].member.id), "members are not sorted");
         for removal in &view.removals {
             let known = was.etcd.as_ref().is_some_and(|view| view.removal(&removal.member).is_some());
-            assert!(known || is_allowed(was, removal), "{removal:?} was decided of {:?}", was.etcd);
+            assert!(known || is_allowed(was, removal), "{removal:?} is not allowed in {:?}", was.etcd);
         }
         check_grant(after, was, cluster);
     }
@@ -40,7 +40,10 @@ fn is_allowed(was: &Cluster, removal: &EtcdRemoval) -> bool {
 fn check_grant(after: &State, was: &Cluster, cluster: &Cluster) {
     let (old, new) = (was.permit(PermitKind::EtcdJoin), cluster.permit(PermitKind::EtcdJoin));
     let Some(holder) = new.holder.as_ref().filter(|_| new.grants > old.grants) else { return };
-    assert!(cluster.etcd.as_ref().is_none_or(|view| view.removals.is_empty()), "{holder} joins while one is taken out");
+    assert!(
+        cluster.etcd.as_ref().is_none_or(|view| view.removals.is_empty()),
+        "{holder} joins during a member removal"
+    );
     // A node that resumes a failed step still has the data of its member.
     let node = after.nodes.get(holder).filter(|node| node.current_step().is_none_or(|step| step.failures == 0));
     assert_eq!(node.and_then(|node| after.former_member(node)), None, "{holder} joins in the place of its old member");

@@ -17,7 +17,10 @@ pub(super) fn check(state: &State) {
         assert!(*id <= state.last_server, "server {id} is above the last number");
         assert!(keys.insert(server.key), "key {} is known twice", server.key);
         assert!(server.token.iter().all(|token| redeemed.insert(token.clone())), "a server token was used twice");
-        assert!(server.standing != ServerStanding::Pending || server.certificate.is_none(), "{id} waits, certified");
+        assert!(
+            server.standing != ServerStanding::Pending || server.certificate.is_none(),
+            "pending server {id} has a certificate"
+        );
     }
     for token in state.server_tokens.values() {
         let Some(user) = token.used_by.and_then(|user| state.servers.get(&user)) else { continue };
@@ -63,7 +66,7 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], enve
         match before.servers.get(id) {
             Some(was) => check_server(was, is, envelope),
             // The founder may register after other servers have requested to join.
-            None if is.token.is_none() => assert!(holds_any(before, *id), "{id} is no founder"),
+            None if is.token.is_none() => assert!(holds_any(before, *id), "{id} has no token but is not the founder"),
             None => assert!(*id > before.last_server && !holds_any(before, *id), "number {id} was used before"),
         }
     }
@@ -76,7 +79,10 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], enve
         // Pruning a tombstone needs no change notification.
         let gone = before.servers.get(id).is_some_and(|was| was.standing.is_removed()) && shown(after).is_none();
         let differs = shown(before) != shown(after) || copies(before) != copies(after);
-        assert!(gone || !differs || changes.contains(&Change::Server(*id)), "{envelope:?} changed {id}; nobody wakes");
+        assert!(
+            gone || !differs || changes.contains(&Change::Server(*id)),
+            "{envelope:?} changed {id} without a change notification"
+        );
     }
 }
 

@@ -131,8 +131,8 @@ impl Screen {
         let mut keys: Vec<(&str, &str)> = match self.place {
             _ if self.is_typing => vec![("Enter", "keep"), ("Esc", "all machines")],
             PageKind::Fleet => vec![("Enter", "open"), ("/", "search"), ("p", "phase")],
-            PageKind::Tiles => vec![("Enter", "open"), ("Space", "next trouble")],
-            PageKind::Time => vec![("b", "where rows begin"), ("c", "cluster")],
+            PageKind::Tiles => vec![("Enter", "open"), ("Space", "next problem")],
+            PageKind::Time => vec![("b", "row alignment"), ("c", "cluster")],
             PageKind::Machine => vec![("Esc", "back"), ("l", "log")],
             PageKind::Access | PageKind::Log | PageKind::Needs => vec![("Esc", "back")],
         };
